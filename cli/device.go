@@ -189,7 +189,7 @@ func askDeviceFolders(ctx context.Context, a *app, svc api.Service) ([]api.Devic
 func explainPairing(p api.Pairing, titles folderTitles) string {
 	var sb strings.Builder
 	say := func(format string, args ...any) { output.Wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
-	say(`scan this with %s, or open %s there, tap "I have a pairing code" and type it`,
+	say(`scan this with %s, or open %s there and type the code`,
 		deviceLabel(p.Device), p.ServedBy.URL)
 	say("it works once, until %s; whoever uses it gets %s, with all history",
 		formatMinute(p.PairBy), deviceFoldersLabel(p.Device, titles))

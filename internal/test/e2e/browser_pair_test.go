@@ -197,7 +197,6 @@ func TestBrowserPairWithTypedCode(t *testing.T) {
 		}`)
 
 		a.openSite(phone.URL)
-		a.click("I have a pairing code")
 		a.fill("Pairing code", " "+code+" ")
 		a.inspect("pair-code")
 		a.click("Pair this device", folderName)
@@ -216,6 +215,7 @@ func (a appTest) logIn(name string, flags ...string) {
 	args := append([]string{"share", "add", folderName + ":trip", name, "--webdav", "--json"}, flags...)
 	login := decode[api.ShareInvitation](a.t, a.run(args...))
 	a.openSite(login.URL)
+	a.click("I have a password")
 	a.fill("User", login.User)
 	a.fill("Password", "wrong")
 	a.click("Sign in")
@@ -252,7 +252,7 @@ func TestBrowserLoginRights(t *testing.T) {
 			a.click("Menu")
 		}
 		a.click("Sign out", "Sign out")
-		a.see("Password")
+		a.see("Pairing code")
 		a.seeNo("Your access has ended")
 
 		a.logIn("sender", "--upload-only")
@@ -309,9 +309,9 @@ func TestBrowserSuspendedDeviceKeepsItsPairing(t *testing.T) {
 		a.comeBack()
 		a.see("Your access is paused")
 		a.seeNo("Forget it")
-		a.seeNo("Password")
+		a.seeNo("Pairing code")
 		a.inspect("device-paused")
-		a.click("Sign in another way", "I have a pairing code")
+		a.click("Sign in another way", "I have a password")
 
 		a.openSite(phone.URL)
 		a.click("Try again")
@@ -350,7 +350,7 @@ func TestBrowserBusyServerDoesNotEndAccess(t *testing.T) {
 			window.fetch = async () => refusals.pop() ?? Response.json(busy, { status: 503 });
 		}`)
 		a.comeBack()
-		a.see("I have a pairing code")
+		a.see("Pairing code")
 		a.see("The server is busy")
 		a.seeNo("Your access has ended")
 		a.seeNo("Forget it")

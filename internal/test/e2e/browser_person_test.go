@@ -87,7 +87,6 @@ func TestBrowserPersonLooksAfterThemselves(t *testing.T) {
 	phone.inspect("person-code")
 	pc := phone.anotherPhone()
 	pc.openSite(sam.Pairing.URL)
-	pc.click("I have a pairing code")
 	pc.fill("Pairing code", phone.call(`() => document.querySelector("dialog .command code").textContent`))
 	pc.click("Pair this device")
 	phone.see("Work PC is paired")
@@ -190,7 +189,7 @@ func TestBrowserPersonLooksAfterThemselves(t *testing.T) {
 
 	phone.goTo("Devices")
 	phone.click("Remove phone", "Remove and sign out")
-	phone.see("I have a pairing code")
+	phone.see("Pairing code")
 	phone.seeNo("Your access has ended")
 
 	// A device without a person gets nothing from the routes that people use.
@@ -201,5 +200,45 @@ func TestBrowserPersonLooksAfterThemselves(t *testing.T) {
 		if answer := phone.request(operation, "{}"); !strings.Contains(answer, "cannot be done from here") {
 			t.Errorf("%s: %s", operation, answer)
 		}
+	}
+}
+
+// A selection is deleted in one revision for each file. One Undo takes them all back, at once or later on Home.
+func TestBrowserPersonUndoesDeletingASelection(t *testing.T) {
+	ctx := testContext(t, 5*time.Minute)
+	b := newBrowser(t, ctx)
+	b.do(chromedp.EmulateViewport(375, 800))
+	phone := appTest{b, newLinkOwner(t, ctx, householdFiles()).node, 375}
+	phone.run("machine", "set", phone.node.Name, "server=true")
+	phone.open(decode[api.AddedPerson](t, phone.run("person", "add", "Sam", "--json")).Pairing.URL)
+	phone.click("Pair this device")
+	phone.see("Private")
+	var selection []string
+	for i := range 6 {
+		phone.mustChange(fmt.Sprintf(`{"folder": "sam", "action": "save", "path": "note%d.txt", "text": "%[1]d"}`, i))
+		selection = append(selection, fmt.Sprintf("Select note%d.txt", i))
+	}
+	deleteNotes := func() {
+		phone.click("Actions for note0.txt", "Select")
+		phone.click(selection[1:]...)
+		phone.click("Delete selected", "Delete")
+		phone.see("Deleted 6 items")
+		phone.seeNo("note")
+	}
+	phone.goTo("Sam")
+	deleteNotes()
+	phone.inspect("person-deleted")
+	phone.undo("Deleted 6 items")
+	phone.see("note5.txt")
+	deleteNotes()
+	phone.click("Dismiss")
+	phone.goTo("Home")
+	phone.click("Undo the deletion of 6 files")
+	phone.see("Recover 6 items?")
+	phone.inspect("person-recover")
+	phone.click("Recover")
+	phone.see("Recovered 6 items")
+	if got := phone.run("ls", "sam:"); strings.Count(got, "note") != 6 {
+		t.Errorf("the folder has %s", got)
 	}
 }

@@ -83,7 +83,7 @@ func TestBrowserTurnsCommandsIntoButtons(t *testing.T) {
 		"share rm docs sam":                 "Revoke sam…",
 		"share set docs sam --resume":       "Resume sam…",
 		"device rm phone":                   "Revoke phone…",
-		"device rm sam.phone --lost":        "Revoke sam.phone…",
+		"device rm sam.phone --lost":        "Remove sam.phone…",
 		"device add phone --person sam":     "New code for sam…",
 		"person add sam --own docs":         "Add sam…",
 		"person rm sam":                     "Remove sam…",

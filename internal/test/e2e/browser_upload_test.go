@@ -61,6 +61,7 @@ func (o linkOwner) uploader() (login api.ShareInvitation, site string) {
 func (b *browser) openFolderAs(login api.ShareInvitation, site string) {
 	b.t.Helper()
 	b.do(chromedp.Navigate("http://" + site + "/#/folders/" + folderName + "/files"))
+	b.click("I have a password")
 	b.fill("User", login.User)
 	b.fill("Password", login.Password)
 	b.click("Sign in")

@@ -1,6 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { dayOf, deviceTitle, massChangeText, ownFolderNote, revocationOf } from "../static/lib/person.js";
+import {
+  activityOf,
+  dayOf,
+  deviceTitle,
+  isLockedOut,
+  massChangeText,
+  ownFolderNote,
+  revocationOf,
+} from "../static/lib/person.js";
 
 const friday = new Date("2026-11-27T00:30:00");
 
@@ -35,4 +43,20 @@ test("revoking a person is told apart from revoking one of their folders", () =>
   }
   assert.equal(revocationOf("sam", { code: "folder_given", folder: "docs" }).label, "sam’s access to docs");
   assert.deepEqual(revocationOf("receipts", { code: "link_added" }), { label: "receipts" });
+});
+
+test("a person is locked out by a paused own folder, or if only paused devices are left", () => {
+  const [active, paused, invited] = ["active", "suspended", "invited"].map((state) => ({ state }));
+  assert.equal(isLockedOut({ own: paused, devices: [active] }), true);
+  assert.equal(isLockedOut({ own: active, devices: [paused, invited] }), true);
+  assert.equal(isLockedOut({ own: active, devices: [paused, active] }), false);
+  assert.equal(isLockedOut({ own: active, devices: [] }), false);
+});
+
+test("only the activity of people is put into other words", () => {
+  const people = [{ name: "sam", label: "Sam", devices: [] }];
+  const added = { code: "device_added", nodes: ["nas"] };
+  assert.equal(activityOf({ ...added, detail: "sam.phone" }, people), "The device “phone” was added for Sam on nas");
+  assert.equal(activityOf({ ...added, detail: "samsung" }, people), "");
+  assert.equal(activityOf({ code: "link_added", nodes: ["sam"], folder: "docs" }, people), "");
 });

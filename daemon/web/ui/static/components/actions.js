@@ -118,10 +118,10 @@ export function Form({ action, submit, danger, disabled, buttons, children }) {
 
 /**
  * Dialog is a modal Form. It closes when its action succeeds, unless the action returns false.
- * onClose opens the dialog to return to, if there is one.
- * @param {FormProps & {title: string, onClose?: () => void}} props
+ * onClose opens the dialog to return to, if there is one. cancel labels the button that closes it.
+ * @param {FormProps & {title: string, cancel?: string, onClose?: () => void}} props
  */
-export function Dialog({ title, action, onClose = closeDialog, children, ...form }) {
+export function Dialog({ title, action, cancel, onClose = closeDialog, children, ...form }) {
   const ref = useRef(/** @type {HTMLDialogElement | null} */ (null));
   const close = () => ref.current?.close();
   // As with Escape, a listener for "cancel" can keep the dialog open.
@@ -141,9 +141,10 @@ export function Dialog({ title, action, onClose = closeDialog, children, ...form
       notifyFailure(/** @type {Failure} */ (error)); // The user closed the dialog without waiting.
     }
   }
-  const cancel = html`<button type="button" onClick=${dismiss}>${form.submit ? "Cancel" : "Close"}</button>`;
+  const label = cancel ?? (form.submit ? "Cancel" : "Close");
+  const button = html`<button type="button" onClick=${dismiss}>${label}</button>`;
   return html`<dialog ref=${ref} aria-label=${title} onClose=${() => ref.current && onClose()}>
-    <${Form} action=${run} buttons=${cancel} ...${form}
+    <${Form} action=${run} buttons=${button} ...${form}
       ><h2 class=${form.danger ? "danger" : undefined}>${title}</h2>
       ${children}<//
     >

@@ -13,6 +13,7 @@ import { QRCode } from "./links.js";
 import { AddPersonDialog } from "./people.js";
 import { PublicDialog, Serving } from "./public.js";
 import { reportRevoked, unawareNotice } from "./revoked.js";
+import { otherServer } from "./server.js";
 import { foldersOf, nameOf, RightsFields, ShareName } from "./terms.js";
 import { FinishDialog } from "./upgrade.js";
 
@@ -38,8 +39,8 @@ export function DevicesCard() {
         ${devices.map((device) => html`<${DeviceRow} key=${device.name} device=${device} changed=${changed} />`)}
       </ul>
       <p class="padded muted">
-        A person’s devices have the folders that you give them under <a href="#/people">People</a>. To give any other
-        device other folders, revoke it and pair it again.
+        Choose a person’s folders, or resume their paused devices, under <a href="#/people">People</a>. To give any
+        other device other folders, revoke it and pair it again.
       </p>`;
   }
   return html`<${Card} title="Devices" actions=${pair}><${Loaded} from=${list}>${rows}<//><//>`;
@@ -47,11 +48,17 @@ export function DevicesCard() {
 
 /** @typedef {{device: Api.Device, changed: () => void}} DeviceProps */
 
-/** @param {DeviceProps} props */
+/**
+ * DeviceRow does not resume a person's device or call it paired, because it also needs the person's folders in order
+ * to work. The People page has one state and one button for the person as a whole.
+ * @param {DeviceProps} props
+ */
 export function DeviceRow({ device, changed }) {
   const { name, state, person, app, links, last_contact } = device;
   const folders = device.folders ?? [];
   const isSuspended = state === "suspended";
+  const canResume = isSuspended && !person;
+  const verb = person ? "Remove" : "Revoke";
   const facts = [
     !person && folders.map(({ name, write }) => titleOf(name) + (write ? "" : " (read only)")).join(", "),
     `Added by ${device.added_by ?? device.created_by}, ${dateTime(device.created)}`,
@@ -70,16 +77,16 @@ export function DeviceRow({ device, changed }) {
       <div class="inline">
         <${ShareName} ...${device} />
         ${app && html`<${Badge} label="App" />`}
-        ${state === "active" && !app && html`<${Badge} tone="good" label="Paired" />`}
+        ${state === "active" && !person && html`<${Badge} tone="good" label="Paired" />`}
         ${state === "invited" && html`<${Badge} tone="info" label="Not paired yet" />`}
-        ${isSuspended && html`<${Badge} tone="warn" label="Suspended" />`}
+        ${isSuspended && html`<${Badge} tone="warn" label=${person ? "Paused" : "Suspended"} />`}
       </div>
       <p class="muted">${facts.filter(Boolean).join(" · ")}</p>
-      ${isSuspended && html`<p>A recovery, a machine's removal or a lost device suspended it. Resume it only if you know who has it.</p>`}
+      ${canResume && html`<p>A recovery, a machine's removal or a lost device suspended it. Resume it only if you know who has it.</p>`}
     </div>
     <div class="inline">
-      ${isSuspended && html`<${Button} aria-label="Resume ${name}" action=${resume}>Resume<//>`}
-      <button class="danger" aria-label="Revoke ${name}" onClick=${revoke}>Revoke</button>
+      ${canResume && html`<${Button} aria-label="Resume ${name}" action=${resume}>Resume<//>`}
+      <button class="danger" aria-label="${verb} ${name}" onClick=${revoke}>${verb}</button>
     </div>
   </li>`;
 }
@@ -90,10 +97,12 @@ export function DeviceRow({ device, changed }) {
  */
 export function RevokeDialog({ device: { name, links, person }, lost, changed }) {
   const [answer, setAnswer] = useState(lost ? "yes" : "");
+  const isPersonal = Boolean(person || lost);
+  const [verb, done] = isPersonal ? ["Remove", "Removed"] : ["Revoke", "Revoked"];
   async function revoke() {
     const result = await call("device/rm", { name, lost: answer === "yes" });
     changed();
-    if (answer !== "yes") return reportRevoked(`Revoked the device ${name}`, result);
+    if (answer !== "yes") return reportRevoked(`${done} the device ${name}`, result);
     openDialog(LostDialog, { result });
     return false;
   }
@@ -103,12 +112,11 @@ export function RevokeDialog({ device: { name, links, person }, lost, changed })
     required
     value=${answer}
     onValue=${setAnswer}
-    help="If so, the devices and links that were added with it stop working until they are resumed."
+    help="If so, the devices and links that were added with it are paused until you resume them."
   />`;
-  const asks = Boolean(person || lost);
-  return html`<${Dialog} title="Revoke the device ${name}?" submit="Revoke" danger action=${revoke}>
+  return html`<${Dialog} title="${verb} the device ${name}?" submit=${verb} danger action=${revoke}>
     <p>It is signed out for good. Files that were added with it stay.</p>
-    ${asks ? question : links > 0 && html`<p>This also ends the ${count(links, "link")} that it has made.</p>`}
+    ${isPersonal ? question : links > 0 && html`<p>This also ends the ${count(links, "link")} that it has made.</p>`}
   <//>`;
 }
 
@@ -117,12 +125,12 @@ export function RevokeDialog({ device: { name, links, person }, lost, changed })
  * @param {{result: Api.RemovedDevice}} props
  */
 function LostDialog({ result: { name, suspended_shares, warnings } }) {
-  const suspended = html`<p>These were added with it, and are now suspended:</p>
+  const suspended = html`<p>These were added with it, so they are paused:</p>
     <ul>
       ${suspended_shares?.map((share) => html`<li class="title">${share.name}</li>`)}
     </ul>
     <p>Ask its owner which of them they added themselves, and resume only those, under People.</p>`;
-  return html`<${Dialog} title="Revoked the device ${name}" action=${() => {}}>
+  return html`<${Dialog} title="Removed the device ${name}" action=${() => {}}>
     ${suspended_shares?.length ? suspended : html`<p>No device or link that still works was added with it.</p>`}
     ${warnings?.map(unawareNotice)}
   <//>`;
@@ -162,7 +170,10 @@ export function PairDialog(props) {
     changed?.();
     return false;
   }
-  const turnOn = () => openDialog(PublicDialog, { next: () => openDialog(PairDialog, { ...props, name }) });
+  const reopen = () => openDialog(PairDialog, { ...props, name });
+  const title = app ? "Connect an app" : "Pair a device";
+  if (plan.error?.cause?.code === "no_trusted_site") return html`<${NoSiteDialog} title=${title} next=${reopen} />`;
+  const turnOn = () => openDialog(PublicDialog, { next: reopen });
   const owners = {
     ...(people.length > 0 && { "": "Choose…" }),
     ...Object.fromEntries(people.map((person) => [person.name, nameOf(person)])),
@@ -181,7 +192,7 @@ export function PairDialog(props) {
     if (owner === NEW_PERSON) return html`<p>Next, add the person. They get a code for their phone.</p>`;
     if (owner === NO_PERSON) {
       return html`${nameField}
-        <p>Choose its folders. It sees their old versions and deleted files too, and can make links to them.</p>
+        <p>Choose its folders. It sees their old versions and deleted files too.</p>
         <${RightsFields} folders=${plan.data?.folders} rights=${rights} onRights=${setRights} />`;
     }
     return html`${nameField}
@@ -194,28 +205,55 @@ export function PairDialog(props) {
     : html`<${Code} key=${pairing?.code} pairing=${pairing} renew=${create} turnOn=${turnOn} />`;
   const show = app ? "Show the password" : "Show the code";
   return html`<${Dialog}
-    title=${app ? "Connect an app" : "Pair a device"}
+    title=${title}
     submit=${form && !pairing && (owner === NEW_PERSON ? "Next" : show)}
     disabled=${owner === NO_PERSON && rights.size === 0}
     action=${create}
   >
-    ${plan.error && html`<${Obstacle} error=${plan.error} retry=${plan.reload} turnOn=${turnOn} />`}
-    ${pairing ? secret : form}
+    ${plan.error && html`<${Obstacle} error=${plan.error} retry=${plan.reload} />`} ${pairing ? secret : form}
   <//>`;
 }
 
-/** @param {{turnOn: () => void}} props */
-export const NoSite = ({ turnOn }) =>
-  html`<${Notice} tone="warn" actions=${html`<${Button} action=${turnOn}>Turn on links…<//>`}>
-    Pairing needs a machine that serves your files to browsers over HTTPS, either at home only or anywhere.
+/**
+ * NoSiteDialog is the step before pairing while no machine serves the files app. next opens the dialog that follows.
+ * @param {{title: string, next: () => unknown, children?: Children}} props
+ */
+export function NoSiteDialog({ title, next, children }) {
+  const { status } = useStore(live);
+  const server = status && otherServer(status);
+  function turnOnHere() {
+    openDialog(PublicDialog, { next, atHome: true, purpose: "phones" });
+    return false;
+  }
+  async function checkServer() {
+    try {
+      await call("device/add", { dry_run: true });
+    } catch (error) {
+      const isStillOff = /** @type {Failure} */ (error).cause?.code === "no_trusted_site";
+      throw isStillOff ? new Error(`Phones cannot connect to ${server?.name} yet`) : error;
+    }
+    await next();
+    return false;
+  }
+  const need = html`${children}
+    <p>Pairing needs a machine that serves your files to phones and browsers. None does yet.</p>`;
+  if (!server)
+    return html`<${Dialog} title=${title} cancel="Close" submit="Let phones connect" action=${turnOnHere}>${need}<//>`;
+  return html`<${Dialog} title=${title} cancel="Close" submit="I have done that" action=${checkServer}>
+    ${need}
+    <p>
+      Turn that on at your server, <strong>${server.name}</strong>. Open Lockstep there, and choose${" "}
+      <strong>Machines › Pair a device › Let phones connect</strong>. If it has no screen, run this on it:
+    </p>
+    <${Command} text="lockstep public on --lan" />
   <//>`;
+}
 
 /**
  * Obstacle says why nothing can be paired, and offers the remedy.
- * @param {{error: Failure, retry: () => void, turnOn: () => void}} props
+ * @param {{error: Failure, retry: () => void}} props
  */
-function Obstacle({ error, retry, turnOn }) {
-  if (error.cause?.code === "no_trusted_site") return html`<${NoSite} turnOn=${turnOn} />`;
+function Obstacle({ error, retry }) {
   if (error.cause?.code === "upgrade_unfinished") {
     const finish = html`<${Button} action=${() => openDialog(FinishDialog)}>Finish the upgrade…<//>`;
     return html`<${Notice} actions=${finish}>Pairing starts when the upgrade of your machines is finished.<//>`;
@@ -236,10 +274,7 @@ export function Code({ pairing, renew, turnOn }) {
   }
   if (!device.pair_by) return html`<p role="status"><strong>${device.label ?? device.name}</strong> is paired.</p>`;
   return html`<${QRCode} text=${pairing.url} alt="QR code that pairs the device" />
-    <p>
-      Scan this with its camera. Or open <strong>${pairing.served_by?.url}</strong> there, tap “I have a pairing code”,
-      and type:
-    </p>
+    <p>Scan this with its camera. Or open <strong>${pairing.served_by?.url}</strong> there, and type:</p>
     <${Command} text=${pairing.code} />
     <p class="muted">It works once, until ${dateTime(device.pair_by)}, for whoever has it.</p>
     <${SiteNotes} pairing=${pairing} turnOn=${turnOn} />`;

@@ -11,7 +11,7 @@ addEventListener("beforeinstallprompt", (event) => offer.set(/** @type {InstallO
 // No authority certifies a private address, and a page whose certificate was accepted by hand cannot be installed.
 const PRIVATE_ADDRESS = /^(10|172\.(1[6-9]|2\d|3[01])|192\.168|169\.254)(\.\d+)+$|^\[f[cde]/;
 
-export function isInstalled() {
+function isInstalled() {
   const saysSafari = "standalone" in navigator && navigator.standalone === true;
   return saysSafari || matchMedia("(display-mode: standalone)").matches;
 }

@@ -7,7 +7,7 @@ import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Dialog, openDialog } from "./actions.js";
 import { Field, Loaded, Notice } from "./basic.js";
-import { Code, NoSite, PairDialog } from "./devices.js";
+import { Code, NoSiteDialog, PairDialog } from "./devices.js";
 import { PublicDialog } from "./public.js";
 import { reportRevoked } from "./revoked.js";
 import { ServerDialog } from "./server.js";
@@ -108,14 +108,13 @@ function WelcomeDialog({ added }) {
     openDialog(BackupDialog, { person: added });
     return false;
   }
-  const code = html`<${Code} key=${pairing?.code} pairing=${pairing} renew=${renew} turnOn=${turnOn} />`;
-  return html`<${Dialog} title="Pair ${nameOf(added)}’s phone" submit=${lacksBackup && "Next"} action=${askForBackup}>
-    ${
-      pairing
-        ? code
-        : html`<p>${nameOf(added)} is added, but has no code yet.</p>
-            <${NoSite} turnOn=${turnOn} />`
-    }
+  const title = `Pair ${nameOf(added)}’s phone`;
+  if (!pairing)
+    return html`<${NoSiteDialog} title=${title} next=${() => renewIn(added)}>
+      <p>${nameOf(added)} is added, but has no code yet.</p>
+    <//>`;
+  return html`<${Dialog} title=${title} cancel="Close" submit=${lacksBackup && "Next"} action=${askForBackup}>
+    <${Code} key=${pairing.code} pairing=${pairing} renew=${renew} turnOn=${turnOn} />
   <//>`;
 }
 
@@ -170,7 +169,8 @@ export function ChangePersonDialog({ person, changed }) {
   /** @param {Api.PersonFolder} folder */
   const takenWarning = (folder) =>
     html`<${Notice} tone="warn" role="alert">
-      ${nameOf(person)} loses ${titleIn(folder)}. Their links to it end, and their apps delete their copies of it.
+      ${nameOf(person)} loses ${titleIn(folder)}. Their links to it end. If an app of theirs syncs that folder, the app
+      deletes what it has downloaded. The folder itself is not changed.
     <//>`;
   /** @param {Api.PersonFolder} folder */
   const loweredWarning = (folder) =>

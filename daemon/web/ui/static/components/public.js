@@ -7,7 +7,7 @@ import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Card, Checkbox, ErrorNotice, Field, Loaded, Notice, Sentence, Warning } from "./basic.js";
 import { Command } from "./command.js";
-import { StaysOnField } from "./server.js";
+import { otherServer, StaysOnField } from "./server.js";
 
 /** @import { Status } from "../lib/status.js" */
 /** @typedef {Api.RequestOf<"public/on">} Request */
@@ -21,6 +21,23 @@ const ways = {
   lan: "Only on my home network",
   certificate: "Advanced: own certificate",
   proxy: "Advanced: own proxy",
+};
+
+// One site serves both links and phones. PublicDialog speaks of the one that the user came for.
+const purposes = {
+  links: {
+    title: "Turn on links",
+    intro:
+      "This machine will serve links and WebDAV while it is on. Only those who have a link or a login see any files.",
+    where: "Where should links open?",
+    done: "Links are on",
+  },
+  phones: {
+    title: "Let phones connect",
+    intro: "Phones and browsers will connect to this machine while it is on. Only those that you pair see their files.",
+    where: "Where should they work?",
+    done: "Phones can connect",
+  },
 };
 
 // remedies has the label of the button that replaces a warning's advice for the command line.
@@ -136,10 +153,13 @@ function OffDialog() {
 /**
  * PublicDialog asks where to serve, then what the daemon's plan calls for. next opens the dialog that follows it.
  * onClose is as in Dialog. formerURL is where a lost machine served.
- * @param {{next?: () => void, onClose?: () => void, atHome?: boolean, formerURL?: string}} props
+ * @param {{next?: () => void, onClose?: () => void, atHome?: boolean, formerURL?: string,
+ *   purpose?: keyof typeof purposes}} props
  */
-export function PublicDialog({ next, onClose, atHome, formerURL }) {
-  const { node, cluster } = /** @type {Status} */ (useStore(live).status);
+export function PublicDialog({ next, onClose, atHome, formerURL, purpose = "links" }) {
+  const words = purposes[purpose];
+  const status = /** @type {Status} */ (useStore(live).status);
+  const { node, cluster } = status;
   const { mode = "", host = hostToReuse(formerURL), url, cert, key, proxy, listen } = node.public ?? {};
   const isOwn = mode === "certificate" || mode === "proxy";
   const usualWay = isOwn ? mode : "internet";
@@ -189,7 +209,8 @@ export function PublicDialog({ next, onClose, atHome, formerURL }) {
     return html`<${Dialog}
       key="done"
       onClose=${onClose}
-      title="Links are on"
+      title=${words.done}
+      cancel="Close"
       submit=${next && "Continue"}
       action=${proceed}
     >
@@ -203,7 +224,7 @@ export function PublicDialog({ next, onClose, atHome, formerURL }) {
     return html`<${Dialog}
       key="plan"
       onClose=${onClose}
-      title="Turn on links"
+      title=${words.title}
       submit="Turn on"
       action=${turnOn}
       buttons=${button}
@@ -212,12 +233,12 @@ export function PublicDialog({ next, onClose, atHome, formerURL }) {
       ${offersServer && html`<${StaysOnField} value=${staysOn} onValue=${setStaysOn} />`}
     <//>`;
   }
-  const otherServer = !servers.some(({ id }) => id === node.id) && servers[0];
-  return html`<${Dialog} key="where" onClose=${onClose} title="Turn on links" submit="Next" action=${prepare}>
-    <p>This machine will serve links and WebDAV while it is on. Only those who have a link or a login see any files.</p>
-    ${otherServer && html`<${Notice}>It is better to do this on ${otherServer.name}, which stays on.<//>`}
+  const server = otherServer(status);
+  return html`<${Dialog} key="where" onClose=${onClose} title=${words.title} submit="Next" action=${prepare}>
+    <p>${words.intro}</p>
+    ${server && html`<${Notice}>It is better to do this on ${server.name}, which stays on.<//>`}
     <${Field}
-      label="Where should links open?"
+      label=${words.where}
       options=${ways}
       value=${way}
       onValue=${chooseWay}
@@ -311,7 +332,7 @@ function Plan({ plan, request, change, node }) {
     plan.replaces &&
     html`<${Notice} tone="warn">This replaces ${plan.replaces}. Links that contain it will not open.<//>`;
   if (request.lan)
-    return html`<p>Only devices on your home network will be able to open links.</p>
+    return html`<p>Only devices on your home network will be able to connect.</p>
       ${replaces}`;
   if (plan.listen) {
     const duty = request.cert

@@ -2,17 +2,22 @@
 import { call } from "../lib/api.js";
 import { briefTime, count } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
-import { baseName, parentOf, pathOf } from "../lib/path.js";
+import { loadPage } from "../lib/listing.js";
+import { baseName, parentOf, pathOf, target } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
 import { canRestore, useChange } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Button, openDialog } from "./actions.js";
 import { Card, Empty, Loaded, Warning } from "./basic.js";
+import { BatchDialog } from "./batch.js";
 import { iconOf } from "./entries.js";
 import { FileRow, nameOf, placeOf } from "./filerow.js";
 import { UndoDialog } from "./undo.js";
 
 const LIMIT = 20;
+
+// BatchDialog sends two requests for each file, so it does not suit a larger burst than this.
+const MAX_RECOVERED = 200;
 
 /** @type {Record<string, string>} */
 const verbs = {
@@ -90,9 +95,14 @@ function Burst({ change, canUndo }) {
   const path = pathOf(change);
   const isDeleted = action === "delete";
   const title = count(change.count ?? 0, ["rename", "mixed"].includes(action) ? "item" : "file");
-  const remedy = canUndo
-    ? html`<${Undo} change=${change} path="" subject=${title} />`
-    : html`<a class="button quiet" href=${folderURL(folder, "timeline")}>Details</a>`;
+  function remedy() {
+    if (canUndo) return html`<${Undo} change=${change} path="" subject=${title} />`;
+    const canRecover = isDeleted && canRestore(folder) && (change.count ?? 0) <= MAX_RECOVERED;
+    if (!canRecover) return html`<a class="button quiet" href=${folderURL(folder, "timeline")}>Details</a>`;
+    return html`<${Button} class="quiet" aria-label="Undo the deletion of ${title}" action=${() => askToRecover(change)}
+      >Undo<//
+    >`;
+  }
   return html`<${FileRow}
     icon=${isDeleted ? "trash" : "copy"}
     tone=${isDeleted ? "neutral" : "info"}
@@ -101,8 +111,29 @@ function Burst({ change, canUndo }) {
     place=${placeOf(folder, path)}
     facts=${[`${verbs[action]} by ${change.node}`, briefTime(change.saved ?? change.time)]}
   >
-    ${remedy}
+    ${remedy()}
   <//>`;
+}
+
+/**
+ * askToRecover offers to recover what a burst has deleted, as when a selection was deleted in one revision for each
+ * file. Undoing all revisions of the burst would also take back the other changes that were saved in between.
+ * @param {Api.RecentChange} burst
+ */
+async function askToRecover({ folder, node, revision: last, first_revision: first = last }) {
+  /** @type {Api.RequestOf<"browse">} */
+  const request = { target: target(folder), deleted: true, recursive: true, sort: "time", descending: true };
+  const paths = [];
+  let cursor;
+  do {
+    const page = await loadPage(request, cursor);
+    const sinceFirst = page.items.filter(({ deleted }) => deleted && deleted.revision >= first);
+    const ofBurst = sinceFirst.filter(({ deleted }) => deleted?.node === node && deleted.revision <= last);
+    paths.push(...ofBurst.map((entry) => pathOf(entry)));
+    cursor = sinceFirst.length > 0 ? page.next : undefined; // The pages that follow are older still.
+  } while (cursor);
+  if (paths.length === 0) throw new Error("these files are no longer among the deleted ones");
+  openDialog(BatchDialog, { folder, paths, operation: "undelete", onApplied: () => {} });
 }
 
 /** @param {{change: Api.RecentChange, path: string, subject: string}} props */

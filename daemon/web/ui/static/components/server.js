@@ -15,6 +15,15 @@ export function soleServer(cluster) {
   return servers.length === 1 ? servers[0] : null;
 }
 
+/**
+ * otherServer returns a server, unless this machine is one.
+ * @param {import("../lib/status.js").Status} status
+ */
+export function otherServer({ node, cluster }) {
+  const servers = (cluster.nodes ?? []).filter(({ server }) => server);
+  return servers.some(({ id }) => id === node.id) ? undefined : servers[0];
+}
+
 /** @param {Answer & {yes: string, no: string}} props */
 const YesNoField = ({ yes, no, value, onValue, ...props }) =>
   html`<${Field}

@@ -149,7 +149,9 @@ function resumeShare([folder, name]) {
 
 /** @param {string} name @param {boolean} lost */
 const revokeDevice = (name, lost) =>
-  isGiven(name) ? dialog(`Revoke ${name}…`, remedies.RevokeDeviceDialog, { name, lost }) : underMachines("Revoke");
+  isGiven(name)
+    ? dialog(`${lost ? "Remove" : "Revoke"} ${name}…`, remedies.RevokeDeviceDialog, { name, lost })
+    : underMachines("Revoke");
 
 /** @param {string[]} args */
 function pairForPerson([name, person]) {

@@ -16,7 +16,7 @@ import { MachinePause, PauseAll } from "./pause.js";
 import { Problems } from "./problems.js";
 import { isReplacement, ReplacedShares } from "./replaced.js";
 import { Stranded } from "./selection.js";
-import { isSuspension, SuspendedAccess } from "./suspended.js";
+import { isSuspension, PausedPeople, SuspendedAccess } from "./suspended.js";
 
 /** @import { FolderStatus, Status } from "../lib/status.js" */
 
@@ -61,6 +61,7 @@ function Decisions({ status }) {
     <${Alerts} status=${status} />
     <${Problems} status=${status} />
     <${MachinePause} status=${status} />
+    <${PausedPeople} status=${status} />
     <${afterRecovery} status=${status} />
     <${Stranded} status=${status} />
     <${ReplacedShares} status=${status} />

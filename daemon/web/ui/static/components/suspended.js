@@ -2,44 +2,105 @@
 import { call } from "../lib/api.js";
 import { dateTime } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
+import { deviceTitle, hasOnlyPausedDevices, isLockedOut, linkTitle } from "../lib/person.js";
 import { folderURL } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
-import { Button, notify, openDialog } from "./actions.js";
+import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Checkbox, Notice } from "./basic.js";
 import { RevokeShareDialog } from "./revoked.js";
 import { nameOf, titleIn } from "./terms.js";
 
-/** @typedef {{key: string, text: string, origin: string, resume: () => Promise<unknown>, link?: Api.ShareName}} Suspended */
+/**
+ * @typedef {object} Suspended is a folder, device or link of a person.
+ * @property {"own" | "folder" | "device" | "link"} kind
+ * @property {string} person
+ * @property {string} key
+ * @property {string} text
+ * @property {string} origin
+ * @property {() => Promise<unknown>} resume
+ * @property {Api.ShareName} [link]
+ */
+
+/** @typedef {{status: import("../lib/status.js").Status}} StatusProps */
+/** @typedef {{suspensions: NonNullable<Api.StatusResponse["notice_reasons"]>}} SuspensionProps */
+
+/** @param {string[]} names */
+const listOf = (names) => new Intl.ListFormat("en").format(names);
 
 /** @param {{code: string}} reason */
 export const isSuspension = ({ code }) => code === "device_suspended" || code === "shares_suspended";
 
 /**
- * SuspendedAccess is one notice for all of them. It leads to the pages that resume or revoke each.
- * @param {{status: import("../lib/status.js").Status}} props
+ * ifSuspended returns a component that shows another one while the status reports any suspension.
+ * @param {(props: SuspensionProps) => Children} component
  */
-export function SuspendedAccess({ status }) {
-  const suspensions = (status.notice_reasons ?? []).filter(isSuspension);
-  return suspensions.length > 0 && html`<${Suspensions} suspensions=${suspensions} />`;
-}
+const ifSuspended =
+  (component) =>
+  (/** @type {StatusProps} */ { status }) => {
+    const suspensions = (status.notice_reasons ?? []).filter(isSuspension);
+    return suspensions.length > 0 && html`<${component} suspensions=${suspensions} />`;
+  };
 
-/** @param {{suspensions: NonNullable<Api.StatusResponse["notice_reasons"]>}} props */
-function Suspensions({ suspensions }) {
-  const names = suspensions.map(({ detail, count = 1 }) => (count > 1 ? `${count} shares` : detail));
-  const guests = useLoad((signal) => call("shares", {}, signal), names).data?.guests ?? [];
-  const suspended = guests.filter(({ state }) => state === "suspended");
+/** SuspendedAccess is one notice for all that is not a person's. It leads to the pages that resume or revoke each. */
+export const SuspendedAccess = ifSuspended(SharesNotice);
+
+/** PausedPeople is one notice for all people. It leads to the People page. */
+export const PausedPeople = ifSuspended(PeopleNotice);
+
+/** @param {SuspensionProps} props */
+function SharesNotice({ suspensions }) {
+  const names = suspensions.map(({ detail = "", count = 1 }) => (count > 1 ? `${count} shares` : detail));
+  const shares = useLoad((signal) => call("shares", {}, signal), names);
+  if (!shares.data && !shares.error) return null;
+  const suspended = (shares.data?.guests ?? []).filter(({ state }) => state === "suspended");
   const hasPeople = suspended.some(({ person }) => person);
   const hasDevices = suspended.some(({ kind, person }) => !person && kind === "device");
   const share = suspended.find(({ kind, person }) => !person && kind !== "device");
-  const actions = html`${hasPeople && html`<a class="button" href="#/people">Review people</a>`}
-  ${hasDevices && html`<a class="button" href="#/machines">Review devices</a>`}
+  if (hasPeople && !hasDevices && !share) return null;
+  // The names in the status include those of people, who have a notice of their own.
+  const subject = hasPeople ? "some shares or devices" : listOf(names);
+  const actions = html`${hasDevices && html`<a class="button" href="#/machines">Review devices</a>`}
   ${share && html`<a class="button" href=${folderURL(share.folder, "sharing")}>Review shares</a>`}`;
   return html`<${Notice} tone="warn" actions=${actions}>
-    <strong>Access is suspended for ${new Intl.ListFormat("en").format(names.map(String))}.</strong>
+    <strong>Access is suspended for ${subject}.</strong>
     <p>
       That follows a recovery, a machine's removal or a lost device. Resume what you still want, and revoke the rest.
     </p>
   <//>`;
+}
+
+/** @param {SuspensionProps} props */
+function PeopleNotice({ suspensions }) {
+  const { people = [], items = [] } = useLoad(loadSuspended, suspensions).data ?? {};
+  const affected = people.filter(({ name }) => items.some(({ person }) => person === name));
+  if (affected.length === 0) return null;
+  const link = html`<a class="button shortcut" href="#/people">Go to People</a>`;
+  return html`<${PausedNotice} people=${affected} actions=${link} />`;
+}
+
+/**
+ * PausedNotice says what it means that some folders, devices or links of people are suspended.
+ * @param {{people: Api.Person[], actions: Children}} props
+ */
+export function PausedNotice({ people, actions }) {
+  const lockedOut = people.filter(isLockedOut);
+  const headline =
+    lockedOut.length > 0
+      ? `${listOf(lockedOut.map(nameOf))} cannot reach their files.`
+      : `Some folders, devices or links of ${listOf(people.map(nameOf))} are paused.`;
+  return html`<${Notice} tone="warn" actions=${actions}>
+    <strong>${headline}</strong>
+    <p>After a recovery, a machine’s removal or a lost device, Lockstep pauses access in case a thief has added it.</p>
+  <//>`;
+}
+
+/**
+ * loadSuspended returns all people, and what is suspended of theirs.
+ * @param {AbortSignal} signal
+ */
+export async function loadSuspended(signal) {
+  const people = (await call("people", {}, signal)).people ?? [];
+  return { people, items: await suspendedOfPeople(people, signal) };
 }
 
 /**
@@ -47,29 +108,36 @@ function Suspensions({ suspensions }) {
  * @param {Api.Person[]} people @param {AbortSignal} signal
  * @returns {Promise<Suspended[]>}
  */
-export async function suspendedOfPeople(people, signal) {
+async function suspendedOfPeople(people, signal) {
   const guests = (await call("shares", {}, signal)).guests ?? [];
   /** @param {{state: string}} subject */
   const isSuspended = ({ state }) => state === "suspended";
   return people.flatMap((person) => {
     const who = nameOf(person);
     const folders = [person.own, ...(person.folders ?? [])].filter(isSuspended).map((folder) => ({
+      kind: /** @type {Suspended["kind"]} */ (folder === person.own ? "own" : "folder"),
+      person: person.name,
       key: `folder ${person.name} ${folder.name}`,
       text: folder === person.own ? `${who}’s own folder` : `${who}’s access to ${titleIn(folder)}`,
       origin: `Given by ${folder.given_by}, ${dateTime(folder.given)}`,
       resume: () => call("person/set", { name: person.name, folders: [{ name: folder.name, write: folder.write }] }),
     }));
     const devices = (person.devices ?? []).filter(isSuspended).map((device) => ({
+      kind: /** @type {const} */ ("device"),
+      person: person.name,
       key: `device ${device.name}`,
-      text: `${who}’s device ${device.name}`,
+      text: `${who}’s device “${deviceTitle(device)}”`,
       origin: `Added by ${device.added_by ?? device.created_by}, ${dateTime(device.created)}`,
       resume: () => call("share/set", { folder: person.own.name, name: device.name, resume: true }),
     }));
     // A link whose file was replaced needs a look at that file, which this list cannot give.
     const theirLinks = guests.filter((link) => link.kind === "link" && link.person === person.name && !link.replaced);
-    const links = theirLinks.filter(isSuspended).map(({ folder, name, device, created, created_by }) => ({
+    const links = theirLinks.filter(isSuspended).map(({ folder, name, label, path, device, created, created_by }) => ({
+      kind: /** @type {const} */ ("link"),
+      person: person.name,
       key: `link ${folder} ${name}`,
-      text: `${who}’s link “${name}”`,
+      // The title of a link into the own folder could give away the name of a private file.
+      text: `${who}’s link “${folder === person.own.name ? name : linkTitle({ folder, label, path })}”`,
       link: { folder, name },
       origin: `Made by ${device ?? created_by}, ${dateTime(created)}`,
       resume: () => call("share/set", { folder, name, resume: true }),
@@ -79,50 +147,76 @@ export async function suspendedOfPeople(people, signal) {
 }
 
 /**
- * ResumeList resumes many items at once. None is selected at first, because a thief may have added some.
- * canRevoke adds a button to each link, because a private folder has no Sharing tab. Leave it out within a dialog.
- * @param {{items: Suspended[], canRevoke?: boolean, changed: () => void}} props
+ * ResumeDialog lets a person in again. It starts with their folders selected, because a device is of no use without
+ * them. Devices and links are what a thief would add, so the user has to select those.
+ * @param {{person: Api.Person, items: Suspended[], changed: () => void}} props
  */
-export function ResumeList({ items, canRevoke, changed }) {
-  const [keys, setKeys] = useState(/** @type {string[]} */ ([]));
-  const selected = items.filter(({ key }) => keys.includes(key));
-  async function resume() {
-    try {
-      for (const item of selected) await item.resume();
-      notify("Resumed what you selected");
-      setKeys([]);
-    } finally {
-      changed();
-    }
-  }
-  /** @param {Suspended} item */
-  function row({ key, text, origin, link }) {
-    /** @param {boolean} checked */
-    const select = (checked) => setKeys((old) => (checked ? [...old, key] : old.filter((other) => other !== key)));
-    const revoke = () => link && openDialog(RevokeShareDialog, { ...link, changed });
-    const button = html`<button class="danger" aria-label="Revoke ${text}" onClick=${revoke}>Revoke</button>`;
-    return html`<div key=${key} class="inline">
-      <div class="grow">
-        <${Checkbox} value=${keys.includes(key)} onValue=${select}
-          ><span>${text}<br /><small>${origin}</small></span><//
-        >
-      </div>
-      ${canRevoke && link && button}
-    </div>`;
-  }
-  return html`<p>
-      These do not work until you resume them. Leave out any that a thief may have added, or that had been revoked. A
-      device or folder brings back what was suspended only along with it.
-    </p>
-    ${items.map(row)}
+export function ResumeDialog({ person, items, changed }) {
+  const who = nameOf(person);
+  const [selected, setSelected] = useState(items.filter(({ kind }) => kind === "own" || kind === "folder"));
+  const leavesOutOwn = items.some((item) => item.kind === "own" && !selected.includes(item));
+  const leavesOutDevices = hasOnlyPausedDevices(person) && !selected.some(({ kind }) => kind === "device");
+  const title = isLockedOut(person) ? `Let ${who} in again` : `Resume ${who}’s access`;
+  const resume = () => resumeAll(selected, changed);
+  return html`<${Dialog} title=${title} submit="Resume selected" action=${resume} disabled=${selected.length === 0}>
+    <${Checklist} items=${items} selected=${selected} onSelected=${setSelected} revoked=${changed} />
+    ${leavesOutOwn && html`<${Notice} tone="warn">${who}’s own folder stays closed unless you select it.<//>`}
+    ${leavesOutDevices && html`<${Notice} tone="warn">Select a device too, or ${who} will need a new code to get in.<//>`}
+  <//>`;
+}
+
+/** ResumePeople is the part of a recovery's dialog that resumes people. Nothing is selected at first. */
+export function ResumePeople() {
+  const list = useLoad(loadSuspended);
+  const [chosen, setChosen] = useState(/** @type {Suspended[]} */ ([]));
+  const items = list.data?.items ?? [];
+  const selected = items.filter(({ key }) => chosen.some((item) => item.key === key));
+  if (items.length === 0) return null;
+  const resume = () => resumeAll(selected, list.reload);
+  return html`<${Checklist} items=${items} selected=${selected} onSelected=${setChosen} />
     <div class="inline">
-      <button type="button" onClick=${() => setKeys(items.map(({ key }) => key))}>Select all</button>
       <${Button} class="primary" disabled=${selected.length === 0} action=${resume}>Resume selected<//>
     </div>`;
 }
 
-/** ResumePeople is a ResumeList that loads its items. */
-export function ResumePeople() {
-  const list = useLoad(async (signal) => suspendedOfPeople((await call("people", {}, signal)).people ?? [], signal));
-  return list.data?.length ? html`<${ResumeList} items=${list.data} changed=${list.reload} />` : null;
+/** @param {Suspended[]} items @param {() => void} changed is called even if only some were resumed. */
+async function resumeAll(items, changed) {
+  try {
+    for (const item of items) await item.resume();
+    notify("Resumed what you selected");
+  } finally {
+    changed();
+  }
+}
+
+/**
+ * Checklist chooses what to resume. revoked adds a button to each link, because a private folder has no Sharing tab.
+ * That button replaces the open dialog.
+ * @param {{items: Suspended[], selected: Suspended[], onSelected: (items: Suspended[]) => void,
+ *   revoked?: () => void}} props
+ */
+function Checklist({ items, selected, onSelected, revoked }) {
+  /** @param {Suspended} item */
+  function row(item) {
+    const { key, text, origin, link } = item;
+    /** @param {boolean} checked */
+    const select = (checked) =>
+      onSelected(items.filter((other) => (other === item ? checked : selected.includes(other))));
+    const revoke = () => link && openDialog(RevokeShareDialog, { ...link, changed: revoked });
+    const button = html`<button type="button" class="danger" aria-label="Revoke ${text}" onClick=${revoke}>
+      Revoke
+    </button>`;
+    return html`<div key=${key} class="inline">
+      <div class="grow">
+        <${Checkbox} value=${selected.includes(item)} onValue=${select}
+          ><span>${text}<br /><small>${origin}</small></span><//
+        >
+      </div>
+      ${revoked && link && button}
+    </div>`;
+  }
+  return html`<p>Select what should work again. Leave out anything that you do not recognize, or had taken away.</p>
+    ${items.map(row)}
+    <div class="inline"><button type="button" onClick=${() => onSelected(items)}>Select all</button></div>
+    <p class="muted">A link or device that was paused only because of another item comes back with that item.</p>`;
 }

@@ -76,7 +76,8 @@ export function RightsFields({ folders, rights, onRights }) {
       value=${rights.get(folder.name) ?? "none"}
       onValue=${(/** @type {string} */ right) => choose(folder.name, right)}
     />`;
-  return html`<div class="rights">${folders.map(field)}</div>`;
+  return html`<div class="rights">${folders.map(field)}</div>
+    <p class="muted">Even with Read only, they can make links that show a folder’s files to anyone.</p>`;
 }
 
 /**

@@ -1,5 +1,6 @@
 // The words for a person's devices, their own folder, and what happens to it.
 import { bytes, count } from "./format.js";
+import { baseName, display, pathOf } from "./path.js";
 
 const DAY_MS = 24 * 3600 * 1000;
 
@@ -11,6 +12,18 @@ export function deviceTitle({ name, label, person }) {
   const prefix = `${person}.`;
   return label ?? (name.startsWith(prefix) ? name.slice(prefix.length) : name);
 }
+
+/** @param {{devices: {state: string}[] | null}} person */
+export function hasOnlyPausedDevices({ devices }) {
+  const states = (devices ?? []).map(({ state }) => state);
+  return states.includes("suspended") && !states.includes("active");
+}
+
+/**
+ * isLockedOut reports whether a suspension keeps a person from their own folder.
+ * @param {{own: {state: string}, devices: {state: string}[] | null}} person
+ */
+export const isLockedOut = (person) => person.own.state === "suspended" || hasOnlyPausedDevices(person);
 
 /** @param {{bytes?: number, limit?: number}} folder */
 export function ownFolderNote({ bytes: used = 0, limit }) {
@@ -60,4 +73,40 @@ export function revocationOf(name, cause) {
       };
   }
   return { label: name };
+}
+
+/**
+ * linkTitle names a link by what its maker called it, or else by what it shows. Its plain name may be random.
+ * @param {Pick<Api.Guest, "folder" | "label" | "path">} link
+ */
+export function linkTitle({ folder, label, path = "" }) {
+  const place = pathOf(typeof path === "string" ? { path } : { path_b64: path.b64 });
+  return label ?? (display(baseName(place)) || folder);
+}
+
+/**
+ * activityOf words an alert about a person's new device or links. It returns "" for any other alert.
+ * @param {{code: string, nodes?: string[] | null, detail?: string, folder?: string, count?: number}} cause
+ * @param {Pick<Api.Person, "name" | "label" | "devices">[]} people
+ */
+export function activityOf({ code, nodes, detail = "", folder, count: links = 1 }, people) {
+  const [machine, maker] = nodes ?? [];
+  /** @param {string} name is that of a person, or of one of their devices. */
+  const ownerOf = (name) => people.findLast((person) => `${name}.`.startsWith(`${person.name}.`));
+  const person = ownerOf(code === "device_added" ? detail : (maker ?? ""));
+  if (!person) return "";
+  const who = person.label ?? person.name;
+  /** @param {string} name */
+  const titleOf = (name) =>
+    deviceTitle(person.devices?.find((device) => device.name === name) ?? { name, person: person.name });
+  switch (code) {
+    case "device_added":
+      return maker
+        ? `${who} added the device “${titleOf(detail)}”, using “${titleOf(maker)}”`
+        : `The device “${titleOf(detail)}” was added for ${who} on ${machine}`;
+    case "link_added":
+    case "access_added":
+      return `${who} shared files from ${folder} with ${count(links, "link")}`;
+  }
+  return "";
 }

@@ -79,7 +79,8 @@ export function NoBackup({ status }) {
   const atRisk = (status.notice_reasons ?? []).filter(isBackupReminder).map(({ title, folder }) => title || folder);
   if (atRisk.length > 0) {
     const lack = hasBackup ? "Some files are not in a backup yet." : "Your files have no backup.";
-    const risk = `Those of ${atRisk.join(", ")} are lost if the server is.`;
+    const folders = atRisk.map((title) => `“${title}”`);
+    const risk = `If the server breaks, the private files in ${new Intl.ListFormat("en").format(folders)} may be lost.`;
     return html`<p class="muted reminder">
       ${lack} ${risk} <a href="#/backup">${hasBackup ? "See your backups" : "Add a backup"}</a>
     </p>`;

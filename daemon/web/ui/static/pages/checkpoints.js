@@ -4,6 +4,7 @@ import { DirectoryField } from "../components/addfolder.js";
 import { Badge, Card, Empty, ErrorNotice, Loaded, Notice, PageHeader, Pager, Sentence } from "../components/basic.js";
 import { EntryRow, EntryTable, labelWithin, ListingPager, useSearch } from "../components/entries.js";
 import { Breadcrumbs, loadLog } from "../components/history.js";
+import { PrivateGate } from "../components/private.js";
 import { call, download } from "../lib/api.js";
 import { bytes, capitalize, count, dateTime, number } from "../lib/format.js";
 import { useDebounced, useLoad, usePages } from "../lib/hooks.js";
@@ -23,12 +24,9 @@ export function Checkpoints({ checkpoint, checkpointFolder, path, query }) {
   function browse({ items: [found] }) {
     const folder = found.folders?.find(({ name }) => name === checkpointFolder);
     if (!folder) return html`<${Summaries} checkpoints=${[found]} />`;
-    return html`<${Browser}
-      checkpoint=${found}
-      folder=${folder}
-      path=${path}
-      rev=${query.rev ?? folder.head_revision}
-    />`;
+    return html`<${PrivateGate} key=${folder.id} owner=${folder.private_to}
+      ><${Browser} checkpoint=${found} folder=${folder} path=${path} rev=${query.rev ?? folder.head_revision}
+    /><//>`;
   }
   /** @param {Api.ListCheckpoint} answer */
   function overview({ items }) {
@@ -67,7 +65,8 @@ function Summaries({ checkpoints }) {
 
 /** @param {{checkpoint: Api.Checkpoint, size?: number | null}} props */
 function Summary({ checkpoint, size }) {
-  const { name, taken, causes, folders, error } = checkpoint;
+  const { name, taken, causes, error } = checkpoint;
+  const folders = checkpoint.folders?.filter(({ private_to }) => !private_to);
   /** @param {Api.CheckpointCause} cause */
   const cause = ({ why, count }) => html`<li>${capitalize(why)}${count > 1 && ` (${number(count)} times)`}</li>`;
   /** @param {Api.CheckpointFolder} folder */

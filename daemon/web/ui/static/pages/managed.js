@@ -4,6 +4,7 @@ import { AddFolderDialog } from "../components/addfolder.js";
 import { Alerts } from "../components/alerts.js";
 import { Banners } from "../components/banners.js";
 import { Badge, PageHeader, Sentence } from "../components/basic.js";
+import { PrivateGate } from "../components/private.js";
 import { PauseButton, Problems } from "../components/problems.js";
 import { Stranded, useExcluded } from "../components/selection.js";
 import { IgnoredHere, StillSynced, Unsent, Withheld } from "../components/stillsynced.js";
@@ -31,10 +32,13 @@ export function ManagedFolder({ status, ...props }) {
   const content = page
     ? html`<${page} key=${here.id} ...${props} folder=${here} />`
     : html`<${FilePages} ...${props} />`;
+  const owner = status.private_folders?.find((folder) => folder.name === name)?.private_to;
   return html`<${here ? Header : UnsyncedHeader} status=${status} folder=${here} name=${name} />
-    <${Tabs} tabs=${here ? tabs : fileTabs} folder=${name} tab=${props.tab} />
-    ${here && props.tab === "space" && html`<p class="muted"><${Sentence} text=${here.replication?.summary} /></p>`}
-    ${content}`;
+    <${PrivateGate} key=${name} owner=${owner}>
+      <${Tabs} tabs=${here ? tabs : fileTabs} folder=${name} tab=${props.tab} />
+      ${here && props.tab === "space" && html`<p class="muted"><${Sentence} text=${here.replication?.summary} /></p>`}
+      ${content}<//
+    >`;
 }
 
 /** @param {{status: Status, folder: FolderStatus}} props */

@@ -3,24 +3,25 @@ import { Button, openDialog } from "../components/actions.js";
 import { Badge, Card, Empty, Icon, Loaded, Notice, PageHeader } from "../components/basic.js";
 import { DeviceRow, PairDialog } from "../components/devices.js";
 import { AddPersonDialog, ChangePersonDialog, RemovePersonDialog } from "../components/people.js";
-import { ResumeList, suspendedOfPeople } from "../components/suspended.js";
+import { loadSuspended, PausedNotice, ResumeDialog } from "../components/suspended.js";
 import { nameOf, ShareName, titleIn } from "../components/terms.js";
 import { call } from "../lib/api.js";
 import { bytes, count } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
+import { isLockedOut } from "../lib/person.js";
 import { accessName } from "../lib/status.js";
 import { html } from "../lib/view.js";
 
-/** @typedef {{person: Api.Person, changed: () => void}} PersonProps */
+/** @import { Suspended } from "../components/suspended.js" */
 
 const REFRESH_MS = 2000;
 
 /** @param {AbortSignal} signal */
 async function loadHousehold(signal) {
-  const people = (await call("people", {}, signal)).people ?? [];
+  const { people, items: suspended } = await loadSuspended(signal);
   const { items } = await call("folders", {}, signal);
   const kept = items.filter(({ name, private_to }) => private_to && !people.some(({ own }) => own.name === name));
-  return { people, kept, suspended: await suspendedOfPeople(people, signal) };
+  return { people, kept, suspended };
 }
 
 /** @param {{status: import("../lib/status.js").Status}} props */
@@ -38,13 +39,12 @@ export function People({ status }) {
   <//>`;
   /** @param {Awaited<ReturnType<typeof loadHousehold>>} data */
   const page = ({ people, kept, suspended }) => [
-    suspended.length > 0 &&
-      html`<${Card} key="suspended" title="Suspended">
-        <div class="stack padded"><${ResumeList} items=${suspended} canRevoke changed=${changed} /></div>
-      <//>`,
     people.length > 0 && !status.remotes?.length && noBackup,
     people.length === 0 && nobody,
-    people.map((person) => html`<${PersonCard} key=${person.name} person=${person} changed=${changed} />`),
+    people.map((person) => {
+      const paused = suspended.filter((item) => item.person === person.name);
+      return html`<${PersonCard} key=${person.name} person=${person} paused=${paused} changed=${changed} />`;
+    }),
     kept.length > 0 && html`<${KeptFolders} folders=${kept} />`,
   ];
   return html`<${PageHeader} title="People" subtitle="Each has a private folder, and the folders that you give them.">
@@ -53,15 +53,15 @@ export function People({ status }) {
     <${Loaded} from=${household}>${page}<//>`;
 }
 
-/** @param {PersonProps} props */
-function PersonCard({ person, changed }) {
+/** @param {{person: Api.Person, paused: Suspended[], changed: () => void}} props */
+function PersonCard({ person, paused, changed }) {
   const { name, label, own, limit, links } = person;
   const who = nameOf(person);
   const size = limit ? `${bytes(person.bytes)} of ${bytes(limit)}` : `${bytes(person.bytes)}, no limit`;
   const facts = [count(person.files, "file"), size, links > 0 && count(links, "link")];
   const isFull = limit > 0 && person.bytes >= limit;
   /** @param {Api.PersonFolder} folder */
-  const suspension = ({ state }) => state === "suspended" && html`<${Badge} tone="warn" label="Suspended" />`;
+  const suspension = ({ state }) => state === "suspended" && html`<${Badge} tone="warn" label="Paused" />`;
   /** @param {Api.PersonFolder} folder */
   const other = (folder) =>
     html`<p key=${folder.name} class="inline">
@@ -76,7 +76,12 @@ function PersonCard({ person, changed }) {
   const addDevice = (app) => () => openDialog(PairDialog, { person: name, app, changed });
   const title = html`<span class="inline"><${ShareName} name=${name} label=${label} /></span>`;
   const removeButton = html`<button class="danger" aria-label="Remove ${who}" onClick=${remove}>Remove</button>`;
+  const resume = () => openDialog(ResumeDialog, { person, items: paused, changed });
+  const resumeButton = html`<button class="primary" onClick=${resume}>
+    ${isLockedOut(person) ? `Let ${who} in again` : `Resume ${who}’s access`}
+  </button>`;
   return html`<${Card} title=${title} actions=${removeButton}>
+    ${paused.length > 0 && html`<div class="padded"><${PausedNotice} people=${[person]} actions=${resumeButton} /></div>`}
     <ul class="rows">
       <li>
         <span class="tile info"><${Icon} name="folder" /></span>

@@ -1,7 +1,6 @@
 // Signing in: the administrator with a link, and a visitor of the public site with a password or a pairing code.
 import { Form } from "../components/actions.js";
 import { Card, ErrorNotice, Field, Loaded, Notice } from "../components/basic.js";
-import { isInstalled } from "../components/install.js";
 import { Doorway, DraftWarning, forgetWork } from "../components/shell.js";
 import { call, forgetRefusedToken, keepToken, refusedToken, signIn } from "../lib/api.js";
 import { Store, useAction, useLoad, useStore } from "../lib/hooks.js";
@@ -59,8 +58,8 @@ export function PublicSignIn() {
 }
 
 function SignInForms() {
-  // Whoever has just installed the page on an iPhone arrives here with a code.
-  const [hasCode, setHasCode] = useState(isInstalled);
+  // People and their devices have only codes. A password is for the rarer login.
+  const [hasCode, setHasCode] = useState(true);
   return html`<${Card}><${hasCode ? CodeForm : PasswordForm} /><//>
     <button onClick=${() => setHasCode(!hasCode)}>${hasCode ? "I have a password" : "I have a pairing code"}</button>`;
 }
