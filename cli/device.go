@@ -222,9 +222,23 @@ func newDeviceLsCommand(a *app) *cobra.Command {
 			if a.out.JSON {
 				return output.PrintJSON(a.out.Stdout, list)
 			}
-			return printDevices(a.out.Stdout, list.Devices, titlesOf(cmd.Context(), svc))
+			if err := printDevices(a.out.Stdout, list.Devices, titlesOf(cmd.Context(), svc)); err != nil {
+				return err
+			}
+			_, err = io.WriteString(a.out.Stdout, explainEarlierDevices(list.Removed))
+			return err
 		},
 	}
+}
+
+// explainEarlierDevices describes api.Devices.Removed.
+func explainEarlierDevices(removed []api.Device) string {
+	var sb strings.Builder
+	for _, d := range removed {
+		output.Wrap(&sb, "", 2, fmt.Sprintf("%s was removed, and what was added with it still works; if it was lost or stolen, run `%s`",
+			d.Name, shell.Commandf("lockstep device rm %s --lost", d.Name)))
+	}
+	return sb.String()
 }
 
 func printDevices(w io.Writer, devices []api.Device, titles folderTitles) error {

@@ -577,8 +577,8 @@ func printSuspendedShares(w io.Writer, shares []api.ShareName, dryRun bool) {
 	var names, people []string
 	for _, s := range shares {
 		names = append(names, fmt.Sprintf("%s (%s)", s.Name, s.Folder))
-		if s.Person != "" && !slices.Contains(people, s.Person) {
-			people = append(people, s.Person)
+		if s.LocksOut != "" && !slices.Contains(people, s.LocksOut) {
+			people = append(people, s.LocksOut)
 		}
 	}
 	format := "these shares are suspended: %s; resume each that you still want with `lockstep share set FOLDER NAME --resume`"
@@ -590,7 +590,7 @@ func printSuspendedShares(w io.Writer, shares []api.ShareName, dryRun bool) {
 	}
 	var sb strings.Builder
 	if len(people) > 0 {
-		output.Wrap(&sb, "", 2, "this locks out "+strings.Join(people, ", ")+" until you resume their folders and devices")
+		output.Wrap(&sb, "", 2, "this locks out "+strings.Join(people, ", ")+" until you resume their access or give them a new code")
 	}
 	output.Wrap(&sb, "", 2, fmt.Sprintf(format, listNames(names)))
 	fmt.Fprint(w, sb.String())

@@ -3,6 +3,7 @@ package meta
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -67,8 +68,8 @@ func (v MemberView) LeftOutByBackup(n id.Node) (bool, error) {
 }
 
 // ShutOut reports whether a user has ended the access to a folder of the author with the given key: by revoking a share
-// of that guest, by taking the folder from the person who has that device, or by removing that machine, under this key
-// or a later one.
+// of that guest, by taking the folder from the person who has that device, by reporting the loss of the device that
+// added it, or by removing that machine, under this key or a later one.
 func (v *View) ShutOut(author id.Node, folder id.Folder) (bool, error) {
 	shares, err := v.Shares().records()
 	if err != nil {
@@ -78,7 +79,7 @@ func (v *View) ShutOut(author id.Node, folder id.Folder) (bool, error) {
 		if s.Guest != author {
 			continue
 		}
-		if s.Revoked || (s.Kind.IsCredential() && hasLostFolder(shares, s.Person, folder)) {
+		if s.Revoked || isSuspendedForLoss(shares, s) || (s.Kind.IsCredential() && hasLostFolder(shares, s.Person, folder)) {
 			return true, nil
 		}
 	}
@@ -98,6 +99,13 @@ func (v *View) ShutOut(author id.Node, folder id.Folder) (bool, error) {
 		return err
 	})
 	return shutOut, err
+}
+
+// isSuspendedForLoss reports whether s is suspended because a lost device has added it.
+func isSuspendedForLoss(all []Share, s Share) bool {
+	return s.Suspended && slices.ContainsFunc(all, func(device Share) bool {
+		return device.Lost && device.Name == s.SuspendedFor
+	})
 }
 
 // hasLostFolder reports whether a folder was taken from a person, and not given again. It is false for a folder that

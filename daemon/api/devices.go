@@ -105,4 +105,7 @@ type DevicesRequest struct{}
 // Devices lists the devices that are not revoked, sorted by name.
 type Devices struct {
 	Devices []Device `json:"devices"`
+	// Removed has the revoked devices of people through which something was added that still works. They can still be
+	// reported as lost. A thief could otherwise keep his links by removing the stolen device himself.
+	Removed []Device `json:"removed,omitempty"`
 }

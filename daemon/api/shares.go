@@ -126,8 +126,9 @@ type Guest struct {
 type ShareName struct {
 	Folder string `json:"folder"`
 	Name   string `json:"name"`
-	// Person names the person whose folder or device the share is. A rollback or an undo leaves it empty.
-	Person string `json:"person,omitempty"`
+	// LocksOut names the person whose folder or device the share is, if the suspension of the listed shares keeps them
+	// from their own folder. A rollback or an undo leaves it empty.
+	LocksOut string `json:"locks_out,omitempty"`
 }
 
 // ShareAddRequest invites a guest to a folder.

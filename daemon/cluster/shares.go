@@ -41,15 +41,10 @@ func Shares(m *meta.StateMachine) ([]NamedShare, error) {
 	return out, nil
 }
 
-// ShareNames names those of Shares that match.
+// ShareNames names those of Shares that match, which are or would be suspended.
 func ShareNames(m *meta.StateMachine, match func(meta.Share) bool) ([]api.ShareName, error) {
 	shares, err := Shares(m)
-	people := map[command.ShareID]string{}
-	for _, share := range shares {
-		if share.IsPerson() {
-			people[share.ID] = share.Name
-		}
-	}
+	lockedOut := lockedOutBy(shares, match)
 	var out []api.ShareName
 	for _, share := range shares {
 		if !match(share.Share) {
@@ -57,9 +52,28 @@ func ShareNames(m *meta.StateMachine, match func(meta.Share) bool) ([]api.ShareN
 		}
 		name := api.ShareName{Folder: share.FolderName, Name: share.Name}
 		if share.Kind != command.ShareLink {
-			name.Person = people[share.Person]
+			name.LocksOut = lockedOut[share.Person]
 		}
 		out = append(out, name)
 	}
 	return out, err
+}
+
+// lockedOutBy returns, by their IDs, the names of the people who cannot reach their own folder without the shares that
+// match. Either that folder matches, or they have no other device.
+func lockedOutBy(shares []NamedShare, match func(meta.Share) bool) map[command.ShareID]string {
+	keepsDevice := make(map[command.ShareID]bool)
+	for _, share := range shares {
+		works := !share.Suspended && !share.IsUnclaimed()
+		if share.Kind.IsCredential() && works && !match(share.Share) {
+			keepsDevice[share.Person] = true
+		}
+	}
+	names := make(map[command.ShareID]string)
+	for _, share := range shares {
+		if share.IsPerson() && (match(share.Share) || !keepsDevice[share.ID]) {
+			names[share.ID] = share.Name
+		}
+	}
+	return names
 }

@@ -1345,6 +1345,13 @@ components:
           type:
             - array
             - "null"
+        removed:
+          items:
+            $ref: "#/components/schemas/Device"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
       type: object
     DevicesRequest:
       additionalProperties: false
@@ -6023,11 +6030,11 @@ components:
       properties:
         folder:
           type: string
-        name:
-          type: string
-        person:
+        locks_out:
           type: string
           x-omitempty: true
+        name:
+          type: string
       type: object
     ShareRemoveRequest:
       additionalProperties: false

@@ -46,6 +46,10 @@ var (
 		Advice: "on the machine that stays on, run `lockstep machine set NAME server=true`; " +
 			"it then fetches what can be reached",
 	})
+	OwnFolderIsShared = define2("own_folder_is_shared", folder, list("names"), Message{
+		Text:   "the folder {folder} is not private yet, because it is still shared with {names}",
+		Advice: "end each that should not see it with `lockstep share rm {folder} NAME`",
+	})
 	PersonHasNoCode = define1("person_has_no_code", text("person"), Message{
 		Text: "there is no code for their first device yet, because none of your machines serves your files to browsers",
 		Advice: "on the server, run `lockstep public on HOST`, or `lockstep public on --lan` for your home network only; " +

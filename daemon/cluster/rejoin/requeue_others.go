@@ -81,6 +81,7 @@ func (p *queuePlanner) bringsSavesOf(author id.Node, f id.Folder) (bool, error) 
 	if brought, ok := p.brought[key]; ok {
 		return brought, nil
 	}
+	p.brought[key] = false // A forged history could have devices that have added each other.
 	brought, err := p.isTrusted(author, f)
 	if err != nil {
 		return false, err
@@ -114,11 +115,27 @@ func (p *queuePlanner) isTrusted(author id.Node, f id.Folder) (bool, error) {
 	if ofAuthor.Welcome {
 		return true, nil
 	}
-	// The cluster has never heard of this device or link, so it is as trustworthy as the machine that added it.
 	if share.Suspended {
 		return false, nil
 	}
-	return p.bringsSavesOf(share.CreatedBy, f)
+	return p.trustsAdders(share, f)
+}
+
+// trustsAdders judges a person's device or link that the cluster has never heard of. It is only as trustworthy as the
+// machine, and the device if any, through which it was added.
+func (p *queuePlanner) trustsAdders(share meta.Share, f id.Folder) (bool, error) {
+	trustsMachine, err := p.bringsSavesOf(share.CreatedBy, f)
+	if err != nil || !trustsMachine {
+		return false, err
+	}
+	device, hasDevice, err := p.old.Shares().Get(share.AddedBy)
+	if err != nil {
+		return false, err
+	}
+	if !hasDevice {
+		return true, nil
+	}
+	return p.bringsSavesOf(device.Guest, f)
 }
 
 // checkLeftBehind adds a folder to queuePlan.notBrought if it has saves that neither this node nor their author will

@@ -338,3 +338,49 @@ func TestUploadsOfPeople(t *testing.T) {
 		})
 	}
 }
+
+// The thief adds an app with sam's phone, and uploads with that. Only the recovered cluster hears of the theft.
+func TestUploadsThroughALostPhoneAreNotBrought(t *testing.T) {
+	phoneID, code := command.ShareID{5}, id.Digest{5}
+	addPhone := func(fx *historytest.Fixture) {
+		addSam(fx)
+		fx.DoInCluster(command.ShareCmd{
+			Op: command.PersonAddDevice, ID: phoneID, Invitation: code, Person: samID,
+			Kind: command.ShareBrowser, Name: "sam.phone",
+		})
+		fx.DoInCluster(command.ShareCmd{Op: command.DevicePair, Kind: command.ShareDevice, Invitation: code, Secret: id.Digest{6}})
+	}
+	addAppWithPhone := func(fx *historytest.Fixture) {
+		fx.DoInCluster(command.ShareCmd{
+			Op: command.PersonAddDevice, ID: appID, Invitation: id.Digest{3}, Person: samID, By: phoneID,
+			Kind: command.ShareApp, Name: "sam.app",
+		})
+	}
+	cases := map[string]struct {
+		clusterKnowsApp, isLost bool
+		want                    []string
+	}{
+		"not lost":             {want: []string{"photo"}},
+		"lost, app is unknown": {isLost: true},
+		"lost, app is known":   {isLost: true, clusterKnowsApp: true},
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			h := newHousehold(t)
+			h.unsync()
+			h.keepOn(h.anna)
+			addPhone(h.old)
+			addPhone(h.members)
+			addAppWithPhone(h.old)
+			h.upload("photo")
+			if c.clusterKnowsApp {
+				addAppWithPhone(h.members)
+			}
+			if c.isLost {
+				h.members.DoInCluster(command.ShareCmd{Op: command.ShareRevoke, ID: phoneID, Lost: true})
+			}
+			h.recoverOn("new")
+			h.checkQueue(h.anna, c.want...)
+		})
+	}
+}

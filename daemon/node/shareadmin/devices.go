@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"maps"
 	"slices"
 	"strings"
 
@@ -320,6 +321,7 @@ func (s *Service) removeDevice(ctx context.Context, name string, lost bool, by m
 		return none, err
 	}
 	isAllowed := func(share meta.Share) bool { return !by.IsPersonal() || share.Person == by.Person }
+	adders := s.addersOfWorking(before, by.ID)
 	// A loss concerns every device that has had the name. A thief may have revoked the stolen one, and given its name
 	// to a decoy.
 	var revocations []command.ShareCmd
@@ -329,12 +331,15 @@ func (s *Service) removeDevice(ctx context.Context, name string, lost bool, by m
 			continue
 		}
 		hadName = true
-		isRepeat := share.Lost && by.IsPersonal() // A device could otherwise fill the log with the same report.
-		if lost && !isRepeat {
+		// A second report can matter, because the first spared the device that made it, which may be the thief's.
+		changesNothing := share.Lost && by.IsPersonal() && !adders[share.ID]
+		if lost && !changesNothing {
 			revocations = append(revocations, command.ShareCmd{Op: command.ShareRevoke, ID: share.ID})
 		}
 	}
-	if exists && isAllowed(found.share) {
+	// A new phone often gets the name of the lost one, and is then used to report that loss.
+	reportsNamesake := len(revocations) > 0 && found.id == by.ID
+	if exists && isAllowed(found.share) && !reportsNamesake {
 		revocations = append(revocations, found.revocation()) // Last, because it may be the device that is asking.
 	} else {
 		found = device{Device: api.Device{Name: name, Folders: []api.DeviceFolder{}}}
@@ -361,6 +366,54 @@ func (s *Service) removeDevice(ctx context.Context, name string, lost bool, by m
 	return result, err
 }
 
+// addersOfWorking returns the devices whose loss would suspend something that works now, if reporter reported that loss.
+// They are those through which a working device or link was added or resumed, directly or through other devices.
+func (s *Service) addersOfWorking(all []meta.Share, reporter command.ShareID) map[command.ShareID]bool {
+	addedBy := make(map[command.ShareID]command.ShareID)
+	for _, share := range all {
+		addedBy[share.ID] = share.AddedBy
+	}
+	adders := make(map[command.ShareID]bool)
+	addWithAncestors := func(device command.ShareID) {
+		for device != (command.ShareID{}) && device != reporter && !adders[device] {
+			adders[device] = true
+			device = addedBy[device]
+		}
+	}
+	now := s.opts.Quorum.LeaderTime()
+	for _, share := range all {
+		state := share.State(now)
+		works := state == meta.ShareActive || state == meta.ShareInvited
+		if works && share.ID != reporter {
+			addWithAncestors(share.AddedBy)
+			addWithAncestors(share.ResumedBy)
+		}
+	}
+	return adders
+}
+
+// removedDevices returns api.Devices.Removed. by is as in removeDevice.
+func (s *Service) removedDevices(by meta.Share) ([]api.Device, error) {
+	all, err := s.all()
+	if err != nil {
+		return nil, err
+	}
+	adders := s.addersOfWorking(all, by.ID)
+	byName := make(map[string]api.Device) // The report of a loss covers every device that has had the name.
+	for _, share := range all {
+		isVisible := !by.IsPersonal() || share.Person == by.Person
+		if !isVisible || !share.Revoked || !adders[share.ID] {
+			continue
+		}
+		about := s.describe("", share)
+		byName[share.Name] = api.Device{
+			Name: about.Name, Label: about.Label, State: about.State, Person: about.Person,
+			Folders: []api.DeviceFolder{}, Created: about.Created, CreatedBy: about.CreatedBy, AddedBy: about.Device,
+		}
+	}
+	return slices.SortedFunc(maps.Values(byName), func(a, b api.Device) int { return strings.Compare(a.Name, b.Name) }), nil
+}
+
 // all returns the records of all shares, including revoked ones.
 func (s *Service) all() ([]meta.Share, error) {
 	v := s.opts.Machine.View()
@@ -370,11 +423,23 @@ func (s *Service) all() ([]meta.Share, error) {
 
 // Devices handles api.OpDevices. It needs no quorum.
 func (s *Service) Devices(context.Context, api.DevicesRequest) (api.Devices, error) {
+	return s.devicesFor(meta.Share{})
+}
+
+// devicesFor lists the devices of by's person, or all devices if by is zero.
+func (s *Service) devicesFor(by meta.Share) (api.Devices, error) {
 	out := api.Devices{Devices: []api.Device{}}
 	devices, err := s.devices()
-	for _, d := range devices {
-		out.Devices = append(out.Devices, d.Device)
+	if err != nil {
+		return out, err
 	}
+	for _, d := range devices {
+		if !by.IsPersonal() || d.share.Person == by.Person {
+			d.Current = d.id == by.ID
+			out.Devices = append(out.Devices, d.Device)
+		}
+	}
+	out.Removed, err = s.removedDevices(by)
 	return out, err
 }
 

@@ -226,11 +226,29 @@ func (p People) welcome(ctx context.Context, person meta.Share) (added api.Added
 	if added.Person, err = p.describe(person.ID); err != nil {
 		return added, err
 	}
+	others, err := p.outsidersOf(person)
+	if err != nil {
+		return added, err
+	}
+	if len(others) > 0 {
+		notes.Warn(reason.OwnFolderIsShared(added.Own.Name, others))
+	}
 	if !p.hasBackup() {
 		notes.Warn(reason.OwnFolderNotBackedUp(added.Own.Name))
 	}
 	added.Warnings = notes.Warnings
 	return added, nil
+}
+
+// outsidersOf names the guests, logins, links and devices that had a folder before it became a person's own.
+func (p People) outsidersOf(person meta.Share) (names []string, _ error) {
+	shares, err := p.shares.current()
+	for _, share := range shares {
+		if share.Folder == person.Folder && share.Person != person.ID {
+			names = append(names, share.Name)
+		}
+	}
+	return names, err
 }
 
 func (p People) hasBackup() bool {

@@ -49,17 +49,7 @@ func (s *Service) ChangeOwn(ctx context.Context, by meta.Share, cmd command.Shar
 }
 
 // OwnDevices lists the devices of by's person.
-func (s *Service) OwnDevices(by meta.Share) (api.Devices, error) {
-	out := api.Devices{Devices: []api.Device{}}
-	devices, err := s.devices()
-	for _, d := range devices {
-		if d.share.Person == by.Person {
-			d.Current = d.id == by.ID
-			out.Devices = append(out.Devices, d.Device)
-		}
-	}
-	return out, err
-}
+func (s *Service) OwnDevices(by meta.Share) (api.Devices, error) { return s.devicesFor(by) }
 
 // AddOwnDevice adds a device to by's person. It reads only the name and the kind from r.
 func (s *Service) AddOwnDevice(ctx context.Context, by meta.Share, r api.DeviceAddRequest) (api.Pairing, error) {

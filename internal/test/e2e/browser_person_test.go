@@ -242,3 +242,31 @@ func TestBrowserPersonUndoesDeletingASelection(t *testing.T) {
 		t.Errorf("the folder has %s", got)
 	}
 }
+
+// The thief makes a link, and removes the stolen phone so that nobody can report it.
+func TestBrowserPersonReportsAPhoneThatTheThiefRemoved(t *testing.T) {
+	ctx := testContext(t, 5*time.Minute)
+	b := newBrowser(t, ctx)
+	b.do(chromedp.EmulateViewport(375, 800))
+	stolen := appTest{b, newLinkOwner(t, ctx, householdFiles()).node, 375}
+	stolen.run("machine", "set", stolen.node.Name, "server=true")
+	stolen.open(decode[api.AddedPerson](t, stolen.run("person", "add", "Sam", "--json")).Pairing.URL)
+	stolen.click("Pair this device")
+	stolen.see("Private")
+	made := stolen.request("share/link", `{"target": {"folder": "sam"}, "name": "Holiday"}`)
+	link := decode[api.ShareLink](t, strings.TrimPrefix(made, "200 ")).URL
+	stolen.request("device/rm", `{"name": "phone"}`)
+	visitor{t}.get(link, 200)
+
+	phone := stolen.anotherPhone()
+	phone.open(decode[api.Pairing](t, phone.run("device", "add", "phone", "--person", "sam", "--json")).URL)
+	phone.click("Pair this device")
+	phone.see("Private")
+	phone.goTo("Devices")
+	phone.see("Is a lost device missing from this list?")
+	phone.call(`() => document.querySelector("main summary").click()`)
+	phone.inspect("person-earlier")
+	phone.click("It was lost: phone", "Yes, it was")
+	phone.see("The link Holiday")
+	visitor{t}.get(link, 410)
+}

@@ -2,11 +2,12 @@
 import { call } from "../lib/api.js";
 import { count } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
+import { folderURL } from "../lib/router.js";
 import { refresh } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Dialog, openDialog } from "./actions.js";
-import { Field, Loaded, Notice } from "./basic.js";
+import { Field, Loaded, Notice, Sentence } from "./basic.js";
 import { Code, NoSiteDialog, PairDialog } from "./devices.js";
 import { PublicDialog } from "./public.js";
 import { reportRevoked } from "./revoked.js";
@@ -109,11 +110,17 @@ function WelcomeDialog({ added }) {
     return false;
   }
   const title = `Pair ${nameOf(added)}’s phone`;
+  const shared = added.warnings?.find(({ cause }) => cause?.code === "own_folder_is_shared");
+  const sharing = html`<a class="button" href=${folderURL(added.own.name, "sharing")}>Review shares</a>`;
+  const stillShared =
+    shared && html`<${Notice} tone="warn" actions=${sharing}><${Sentence} text=${shared.message} /><//>`;
   if (!pairing)
     return html`<${NoSiteDialog} title=${title} next=${() => renewIn(added)}>
+      ${stillShared}
       <p>${nameOf(added)} is added, but has no code yet.</p>
     <//>`;
   return html`<${Dialog} title=${title} cancel="Close" submit=${lacksBackup && "Next"} action=${askForBackup}>
+    ${stillShared}
     <${Code} key=${pairing.code} pairing=${pairing} renew=${renew} turnOn=${turnOn} />
   <//>`;
 }

@@ -3,6 +3,7 @@ import { Button, Dialog, openDialog } from "../components/actions.js";
 import { Badge, Card, Checkbox, Field, Icon, Loaded, Notice, PageHeader, Warning } from "../components/basic.js";
 import { CertificateNote, otherWarnings } from "../components/certificate.js";
 import { Command } from "../components/command.js";
+import { EarlierDevices } from "../components/earlier.js";
 import { QRCode } from "../components/qr.js";
 import { reportRevoked, unawareNotice } from "../components/revoked.js";
 import { DraftWarning, forgetWork } from "../components/shell.js";
@@ -24,7 +25,7 @@ function useDevices() {
     return () => clearInterval(timer);
   }, []);
   const version = `${tick} ${useStore(refreshes)}`;
-  return useLoad(async (signal) => (await call("devices", {}, signal)).devices ?? [], "", version);
+  return useLoad((signal) => call("devices", {}, signal), "", version);
 }
 
 async function pausedLinks() {
@@ -35,12 +36,16 @@ async function pausedLinks() {
 export function OwnDevices() {
   const devices = useDevices();
   const links = useLoad(pausedLinks, "", useStore(refreshes)).data ?? [];
-  /** @param {Api.Device[]} all */
-  function list(all) {
+  /** @param {Api.Devices} data */
+  function list({ devices, removed }) {
+    const all = devices ?? [];
+    /** @param {Api.Device} device */
+    const report = (device) => openDialog(RemoveDialog, { device, all });
     const thisFirst = all.toSorted((a, b) => Number(Boolean(b.current)) - Number(Boolean(a.current)));
     return html`<ul class="rows" aria-label="Devices">
-      ${thisFirst.map((device) => html`<${DeviceRow} key=${device.name} device=${device} all=${all} />`)}
-    </ul>`;
+        ${thisFirst.map((device) => html`<${DeviceRow} key=${device.name} device=${device} all=${all} />`)}
+      </ul>
+      <${EarlierDevices} devices=${removed} report=${report} />`;
   }
   const paused = html`<${Card} title="Paused links">
     <ul class="rows">
@@ -110,13 +115,21 @@ function RemoveThisDialog({ device }) {
 function RemoveDialog({ device, all }) {
   const title = deviceTitle(device);
   const wasPaired = !device.pair_by;
-  const [isLost, setLost] = useState(wasPaired ? null : false);
+  const isRemoved = device.state === "revoked";
+  const [isLost, setLost] = useState(wasPaired && !isRemoved ? null : isRemoved);
   async function remove() {
     const result = await call("device/rm", { name: device.name, lost: Boolean(isLost) });
     refresh();
     if (!result.suspended_shares?.length) return reportRevoked(`Removed ${title}`, result);
     openDialog(PausedDialog, { title, result, all });
     return false;
+  }
+  if (isRemoved) {
+    const hasNamesake = all.some(({ name, current }) => name === device.name && !current);
+    return html`<${Dialog} title="Was ${title} lost or stolen?" submit="Yes, it was" danger action=${remove}>
+      <p>The devices and links that were added with it are paused until you check them.</p>
+      ${hasNamesake && html`<p>This also removes the device that has its name now.</p>`}
+    <//>`;
   }
   const question = html`<div class="stack" role="radiogroup" aria-label="Was it lost or stolen?">
     <strong>Was it lost or stolen?</strong>
@@ -202,7 +215,7 @@ function AddBrowserDialog() {
  * @param {{pairing: Api.Pairing, renew: () => unknown}} props
  */
 function Code({ pairing, renew }) {
-  const devices = useDevices().data ?? [pairing];
+  const devices = useDevices().data?.devices ?? [pairing];
   const device = devices.find(({ name, created }) => name === pairing.name && created === pairing.created);
   if (!device) {
     const button = html`<${Button} action=${renew}>Show a new code<//>`;
@@ -210,10 +223,7 @@ function Code({ pairing, renew }) {
   }
   if (!device.pair_by) return html`<p role="status"><strong>${deviceTitle(device)}</strong> is paired.</p>`;
   return html`<${QRCode} text=${pairing.url} alt="QR code that pairs the device" />
-    <p>
-      Scan this with the new device. Or open <strong>${pairing.served_by?.url}</strong> there, tap “I have a pairing
-      code”, and type:
-    </p>
+    <p>Scan this with the new device. Or open <strong>${pairing.served_by?.url}</strong> there, and type:</p>
     <${Command} text=${pairing.code} />
     <${Warnings} pairing=${pairing} />
     <p class="muted">It works once, until ${clock(device.pair_by)}. Whoever uses it can open all your folders.</p>`;

@@ -1,7 +1,8 @@
 // The people of a household, with their folders and devices.
 import { Button, openDialog } from "../components/actions.js";
 import { Badge, Card, Empty, Icon, Loaded, Notice, PageHeader } from "../components/basic.js";
-import { DeviceRow, PairDialog } from "../components/devices.js";
+import { DeviceRow, PairDialog, RevokeDialog } from "../components/devices.js";
+import { EarlierDevices } from "../components/earlier.js";
 import { AddPersonDialog, ChangePersonDialog, RemovePersonDialog } from "../components/people.js";
 import { loadSuspended, PausedNotice, ResumeDialog } from "../components/suspended.js";
 import { nameOf, ShareName, titleIn } from "../components/terms.js";
@@ -21,7 +22,8 @@ async function loadHousehold(signal) {
   const { people, items: suspended } = await loadSuspended(signal);
   const { items } = await call("folders", {}, signal);
   const kept = items.filter(({ name, private_to }) => private_to && !people.some(({ own }) => own.name === name));
-  return { people, kept, suspended };
+  const { removed } = await call("devices", {}, signal);
+  return { people, kept, suspended, removed };
 }
 
 /** @param {{status: import("../lib/status.js").Status}} props */
@@ -38,12 +40,19 @@ export function People({ status }) {
     People’s own folders have no backup. If you lose the server, you lose the files that only it stores.
   <//>`;
   /** @param {Awaited<ReturnType<typeof loadHousehold>>} data */
-  const page = ({ people, kept, suspended }) => [
+  const page = ({ people, kept, suspended, removed }) => [
     people.length > 0 && !status.remotes?.length && noBackup,
     people.length === 0 && nobody,
     people.map((person) => {
       const paused = suspended.filter((item) => item.person === person.name);
-      return html`<${PersonCard} key=${person.name} person=${person} paused=${paused} changed=${changed} />`;
+      const earlier = removed?.filter((device) => device.person === person.name);
+      return html`<${PersonCard}
+        key=${person.name}
+        person=${person}
+        paused=${paused}
+        earlier=${earlier}
+        changed=${changed}
+      />`;
     }),
     kept.length > 0 && html`<${KeptFolders} folders=${kept} />`,
   ];
@@ -53,8 +62,8 @@ export function People({ status }) {
     <${Loaded} from=${household}>${page}<//>`;
 }
 
-/** @param {{person: Api.Person, paused: Suspended[], changed: () => void}} props */
-function PersonCard({ person, paused, changed }) {
+/** @param {{person: Api.Person, paused: Suspended[], earlier?: Api.Device[], changed: () => void}} props */
+function PersonCard({ person, paused, earlier, changed }) {
   const { name, label, own, limit, links } = person;
   const who = nameOf(person);
   const size = limit ? `${bytes(person.bytes)} of ${bytes(limit)}` : `${bytes(person.bytes)}, no limit`;
@@ -77,6 +86,8 @@ function PersonCard({ person, paused, changed }) {
   const title = html`<span class="inline"><${ShareName} name=${name} label=${label} /></span>`;
   const removeButton = html`<button class="danger" aria-label="Remove ${who}" onClick=${remove}>Remove</button>`;
   const resume = () => openDialog(ResumeDialog, { person, items: paused, changed });
+  /** @param {Api.Device} device */
+  const report = (device) => openDialog(RevokeDialog, { device, lost: true, changed });
   const resumeButton = html`<button class="primary" onClick=${resume}>
     ${isLockedOut(person) ? `Let ${who} in again` : `Resume ${who}’s access`}
   </button>`;
@@ -101,6 +112,7 @@ function PersonCard({ person, paused, changed }) {
         <${Button} aria-label="Connect an app for ${who}" action=${addDevice(true)}>Connect an app<//>
       </li>
     </ul>
+    <${EarlierDevices} devices=${earlier} report=${report} />
   <//>`;
 }
 

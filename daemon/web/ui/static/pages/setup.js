@@ -216,9 +216,9 @@ function risksOf(plan) {
  * @param {{shares?: Api.ShareName[]}} props
  */
 export function SuspendedShares({ shares = [] }) {
-  const people = [...new Set(shares.map(({ person }) => person).filter(Boolean))].join(", ");
+  const people = [...new Set(shares.map(({ locks_out }) => locks_out).filter(Boolean))].join(", ");
   const names = shares
-    .filter(({ person }) => !person)
+    .filter(({ locks_out }) => !locks_out)
     .map(({ folder, name }) => `${name} (${titleOf(folder)})`)
     .join(", ");
   return [
