@@ -225,20 +225,34 @@ func newDeviceLsCommand(a *app) *cobra.Command {
 			if err := printDevices(a.out.Stdout, list.Devices, titlesOf(cmd.Context(), svc)); err != nil {
 				return err
 			}
-			_, err = io.WriteString(a.out.Stdout, explainEarlierDevices(list.Removed))
+			_, err = io.WriteString(a.out.Stdout, explainEarlierDevices(list))
 			return err
 		},
 	}
 }
 
-// explainEarlierDevices describes api.Devices.Removed.
-func explainEarlierDevices(removed []api.Device) string {
+// explainEarlierDevices describes list.Removed.
+func explainEarlierDevices(list api.Devices) string {
 	var sb strings.Builder
-	for _, d := range removed {
-		output.Wrap(&sb, "", 2, fmt.Sprintf("%s was removed, and what was added with it still works; if it was lost or stolen, run `%s`",
-			d.Name, shell.Commandf("lockstep device rm %s --lost", d.Name)))
+	for _, d := range list.Removed {
+		text := fmt.Sprintf("%s was removed, and what was added with it still works; if it was lost or stolen, run `%s`",
+			d.Name, shell.Commandf("lockstep device rm %s --lost", d.Name))
+		if slices.ContainsFunc(list.Devices, func(other api.Device) bool { return other.Name == d.Name }) {
+			text += ", which also revokes the device that has its name now"
+		}
+		output.Wrap(&sb, "", 2, text)
 	}
 	return sb.String()
+}
+
+// printOtherSuspects follows the report of a loss. What was reported may have been a thief's decoy, named like the
+// stolen device, which he has removed.
+func printOtherSuspects(ctx context.Context, w io.Writer, svc api.Service, lost api.RemovedDevice) {
+	list, _ := api.OpDevices.Call(ctx, svc, api.DevicesRequest{}) // The report has worked even if this fails.
+	list.Removed = slices.DeleteFunc(list.Removed, func(d api.Device) bool {
+		return d.Person != lost.Person || d.Name == lost.Name
+	})
+	fmt.Fprint(w, explainEarlierDevices(list))
 }
 
 func printDevices(w io.Writer, devices []api.Device, titles folderTitles) error {
@@ -302,6 +316,9 @@ The links of a device without a person end with it.`,
 			if len(d.Suspended) > 0 {
 				fmt.Fprintln(a.out.Stdout, "a thief can choose a familiar name, so resume only what was added before the loss;")
 				fmt.Fprintln(a.out.Stdout, "  `lockstep device ls` has the dates")
+			}
+			if r.Lost {
+				printOtherSuspects(cmd.Context(), a.out.Stdout, svc, d)
 			}
 			fmt.Fprint(a.out.Stderr, explainWarnings(d.Warnings))
 			return err

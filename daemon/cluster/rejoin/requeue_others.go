@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // This file decides which commits of other authors a rejoining node queues again.
@@ -81,7 +82,6 @@ func (p *queuePlanner) bringsSavesOf(author id.Node, f id.Folder) (bool, error) 
 	if brought, ok := p.brought[key]; ok {
 		return brought, nil
 	}
-	p.brought[key] = false // A forged history could have devices that have added each other.
 	brought, err := p.isTrusted(author, f)
 	if err != nil {
 		return false, err
@@ -122,20 +122,33 @@ func (p *queuePlanner) isTrusted(author id.Node, f id.Folder) (bool, error) {
 }
 
 // trustsAdders judges a person's device or link that the cluster has never heard of. It is only as trustworthy as the
-// machine, and the device if any, through which it was added.
+// machines that added it and the devices before it, and as the cluster finds the first of those devices that it knows.
+// A revocation in the old history does not count here, because people remove the phone from which they added the next.
 func (p *queuePlanner) trustsAdders(share meta.Share, f id.Folder) (bool, error) {
-	trustsMachine, err := p.bringsSavesOf(share.CreatedBy, f)
-	if err != nil || !trustsMachine {
-		return false, err
+	visited := make(map[command.ShareID]bool) // A forged history could have devices that have added each other.
+	for !visited[share.ID] {
+		visited[share.ID] = true
+		trustsMachine, err := p.bringsSavesOf(share.CreatedBy, f)
+		if err != nil || !trustsMachine {
+			return false, err
+		}
+		adder, hasAdder, err := p.old.Shares().Get(share.AddedBy)
+		if err != nil {
+			return false, err
+		}
+		if !hasAdder {
+			return true, nil
+		}
+		ofAdder, err := p.remote.judge(adder.Guest, f)
+		if err != nil || ofAdder.ShutOut {
+			return false, err
+		}
+		if ofAdder.Welcome {
+			return true, nil
+		}
+		share = adder
 	}
-	device, hasDevice, err := p.old.Shares().Get(share.AddedBy)
-	if err != nil {
-		return false, err
-	}
-	if !hasDevice {
-		return true, nil
-	}
-	return p.bringsSavesOf(device.Guest, f)
+	return false, nil
 }
 
 // checkLeftBehind adds a folder to queuePlan.notBrought if it has saves that neither this node nor their author will

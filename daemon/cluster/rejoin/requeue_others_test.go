@@ -357,10 +357,11 @@ func TestUploadsThroughALostPhoneAreNotBrought(t *testing.T) {
 		})
 	}
 	cases := map[string]struct {
-		clusterKnowsApp, isLost bool
-		want                    []string
+		clusterKnowsApp, isLost, isReplaced bool
+		want                                []string
 	}{
 		"not lost":             {want: []string{"photo"}},
+		"replaced":             {isReplaced: true, want: []string{"photo"}},
 		"lost, app is unknown": {isLost: true},
 		"lost, app is known":   {isLost: true, clusterKnowsApp: true},
 	}
@@ -375,6 +376,9 @@ func TestUploadsThroughALostPhoneAreNotBrought(t *testing.T) {
 			h.upload("photo")
 			if c.clusterKnowsApp {
 				addAppWithPhone(h.members)
+			}
+			if c.isReplaced {
+				revoke(h.old, phoneID)
 			}
 			if c.isLost {
 				h.members.DoInCluster(command.ShareCmd{Op: command.ShareRevoke, ID: phoneID, Lost: true})

@@ -9,6 +9,7 @@ import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice } from "./basic.js";
 import { CertificateNote, otherWarnings } from "./certificate.js";
 import { Command } from "./command.js";
+import { lossReported } from "./earlier.js";
 import { QRCode } from "./links.js";
 import { AddPersonDialog } from "./people.js";
 import { PublicDialog, Serving } from "./public.js";
@@ -93,9 +94,10 @@ export function DeviceRow({ device, changed }) {
 
 /**
  * RevokeDialog asks whether a person's device is lost. lost is the answer that it starts with.
- * @param {{device: Pick<Api.Device, "name" | "links" | "person">, lost?: boolean, changed: () => void}} props
+ * @param {{device: Pick<Api.Device, "name" | "links" | "person">, lost?: boolean, hasNamesake?: boolean,
+ *   changed: () => void}} props
  */
-export function RevokeDialog({ device: { name, links, person }, lost, changed }) {
+export function RevokeDialog({ device: { name, links, person }, lost, hasNamesake, changed }) {
   const [answer, setAnswer] = useState(lost ? "yes" : "");
   const isPersonal = Boolean(person || lost);
   const [verb, done] = isPersonal ? ["Remove", "Removed"] : ["Revoke", "Revoked"];
@@ -103,6 +105,7 @@ export function RevokeDialog({ device: { name, links, person }, lost, changed })
     const result = await call("device/rm", { name, lost: answer === "yes" });
     changed();
     if (answer !== "yes") return reportRevoked(`${done} the device ${name}`, result);
+    lossReported.set(true);
     openDialog(LostDialog, { result });
     return false;
   }
@@ -116,6 +119,7 @@ export function RevokeDialog({ device: { name, links, person }, lost, changed })
   />`;
   return html`<${Dialog} title="${verb} the device ${name}?" submit=${verb} danger action=${revoke}>
     <p>It is signed out for good. Files that were added with it stay.</p>
+    ${hasNamesake && html`<${Notice} tone="warn">This also removes the device that has its name now.<//>`}
     ${isPersonal ? question : links > 0 && html`<p>This also ends the ${count(links, "link")} that it has made.</p>`}
   <//>`;
 }

@@ -3,7 +3,7 @@ import { Button, Dialog, openDialog } from "../components/actions.js";
 import { Badge, Card, Checkbox, Field, Icon, Loaded, Notice, PageHeader, Warning } from "../components/basic.js";
 import { CertificateNote, otherWarnings } from "../components/certificate.js";
 import { Command } from "../components/command.js";
-import { EarlierDevices } from "../components/earlier.js";
+import { EarlierDevices, lossReported } from "../components/earlier.js";
 import { QRCode } from "../components/qr.js";
 import { reportRevoked, unawareNotice } from "../components/revoked.js";
 import { DraftWarning, forgetWork } from "../components/shell.js";
@@ -120,6 +120,7 @@ function RemoveDialog({ device, all }) {
   async function remove() {
     const result = await call("device/rm", { name: device.name, lost: Boolean(isLost) });
     refresh();
+    if (isLost) lossReported.set(true);
     if (!result.suspended_shares?.length) return reportRevoked(`Removed ${title}`, result);
     openDialog(PausedDialog, { title, result, all });
     return false;

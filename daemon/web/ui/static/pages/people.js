@@ -87,7 +87,10 @@ function PersonCard({ person, paused, earlier, changed }) {
   const removeButton = html`<button class="danger" aria-label="Remove ${who}" onClick=${remove}>Remove</button>`;
   const resume = () => openDialog(ResumeDialog, { person, items: paused, changed });
   /** @param {Api.Device} device */
-  const report = (device) => openDialog(RevokeDialog, { device, lost: true, changed });
+  function report(device) {
+    const hasNamesake = person.devices?.some((other) => other.name === device.name);
+    openDialog(RevokeDialog, { device, lost: true, hasNamesake, changed });
+  }
   const resumeButton = html`<button class="primary" onClick=${resume}>
     ${isLockedOut(person) ? `Let ${who} in again` : `Resume ${who}’s access`}
   </button>`;
