@@ -147,7 +147,8 @@ func verifyText(p api.VerifyProblem, colour bool) string {
 // verifySummary describes what was checked and what was skipped.
 func verifySummary(v api.VerifyResult) string {
 	var sb strings.Builder
-	line := func(format string, args ...any) { output.Wrap(&sb, "", 0, fmt.Sprintf(format, args...)) }
+	// Continuation lines are indented, so that part of a file's name cannot pass for a finding of its own.
+	line := func(format string, args ...any) { output.Wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	checked := []string{fmt.Sprintf("%s (%s)", output.Plural(uint64(v.Files), "file", "files"), output.Size(v.Bytes))}
 	if v.Packs > 0 {
 		checked = append(checked, fmt.Sprintf("%s (%s)", output.Plural(uint64(v.Packs), "pack", "packs"), output.Plural(uint64(v.Objects), "object", "objects")))
