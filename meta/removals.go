@@ -79,7 +79,8 @@ func (v *View) ShutOut(author id.Node, folder id.Folder) (bool, error) {
 		if s.Guest != author {
 			continue
 		}
-		if s.Revoked || isSuspendedForLoss(shares, s) || (s.Kind.IsCredential() && hasLostFolder(shares, s.Person, folder)) {
+		lostFolder := s.Kind.IsCredential() && hasLostFolder(shares, s.Person, folder)
+		if s.Revoked || lostFolder || isSuspendedForLoss(shares, s) {
 			return true, nil
 		}
 	}

@@ -71,7 +71,8 @@ func lockedOutBy(shares []NamedShare, match func(meta.Share) bool) map[command.S
 	}
 	names := make(map[command.ShareID]string)
 	for _, share := range shares {
-		if share.IsPerson() && (match(share.Share) || !keepsDevice[share.ID]) {
+		isLockedOut := match(share.Share) || !keepsDevice[share.ID]
+		if share.IsPerson() && isLockedOut {
 			names[share.ID] = share.Name
 		}
 	}

@@ -72,7 +72,8 @@ func backupNotice(
 	}
 	for _, k := range copies.Records() {
 		works := func(b api.Backup) bool {
-			return b.Name == k.Name && (b.State == api.BackupBehind || b.State == api.BackupCurrent)
+			isReachable := b.State == api.BackupBehind || b.State == api.BackupCurrent
+			return b.Name == k.Name && isReachable
 		}
 		if !k.IsBackup() || !k.Active || !slices.ContainsFunc(backups, works) {
 			continue

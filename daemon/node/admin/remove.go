@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -322,7 +321,10 @@ func (s *Service) refusal(action, member string, found risks) error {
 		return reason.Errorf(reason.NodeHasOnlyCopy(),
 			"%s: %s may have the only up-to-date copy of %s", action, member, files)
 	case len(found.history) > 0:
-		cause := cmp.Or(found.cause, errors.New("no other online keeper could copy them"))
+		cause := found.cause
+		if cause == nil {
+			cause = errors.New("no other online keeper could copy them")
+		}
 		return reason.Errorf(reason.NodeHasOnlyHistory(member), "%s: some old versions of %s may exist only on %s: %w",
 			action, strings.Join(found.history, ", "), member, cause)
 	}

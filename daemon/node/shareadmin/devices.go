@@ -289,8 +289,9 @@ func (s *Service) fullDeviceName(ctx context.Context, action string, r api.Devic
 		person, hasPerson := people[share.Person]
 		isPersonal := hasPerson && share.Kind.IsCredential()
 		isWithoutPerson := share.Kind == command.ShareDevice && !share.Revoked
+		isDevice := isPersonal || isWithoutPerson
 		switch {
-		case share.Name == plain && (isPersonal || isWithoutPerson):
+		case isDevice && share.Name == plain:
 			return plain, nil
 		case isPersonal && share.Name == person.Name+"."+plain:
 			candidates = append(candidates, share.Name)
