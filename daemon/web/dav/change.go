@@ -167,7 +167,7 @@ func (c *call) remove(target *api.DriveEntry) error {
 	if err := c.change(api.DriveChange{Action: api.DriveRemove, Path: api.RawPath(c.path), Base: target, Recursive: true}); err != nil {
 		return err
 	}
-	c.locks.dropWithin(href(c.path))
+	c.locks.dropWithin(c.path)
 	c.w.WriteHeader(http.StatusNoContent)
 	return nil
 }
@@ -218,7 +218,7 @@ func (c *call) copyOrMove(source *api.DriveEntry) error {
 		return err
 	}
 	if change.Action == api.DriveRename {
-		c.locks.dropWithin(href(c.path))
+		c.locks.dropWithin(c.path)
 	}
 	c.answerWritten(replaced)
 	return nil

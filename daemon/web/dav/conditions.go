@@ -32,7 +32,7 @@ func (c *call) checkConditions(target *api.DriveEntry, changed ...id.Path) error
 		}
 	}
 	for _, path := range changed {
-		if !c.locks.allows(time.Now(), href(path), tokens) {
+		if !c.locks.allows(time.Now(), path, tokens) {
 			return errLocked
 		}
 	}
@@ -168,7 +168,7 @@ func (c *call) holds(list ifList) (bool, error) {
 		return false, err
 	}
 	for _, term := range list.terms {
-		matches := hasTag(term.etag, target) || c.locks.covers(time.Now(), term.token, href(path))
+		matches := hasTag(term.etag, target) || c.locks.covers(time.Now(), term.token, path)
 		if matches == term.not {
 			return false, nil
 		}

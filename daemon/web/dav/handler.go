@@ -1,9 +1,8 @@
 // Package dav serves an [access.Namespace] over WebDAV (RFC 4918). Its client is a login or a person's app. Where this
 // package says "login", it means both.
 //
-// golang.org/x/net/webdav reads and answers LOCK, UNLOCK and PROPPATCH. The other methods are
-// written here, because its versions of them save interrupted uploads, move and copy in several
-// steps, hold whole directories in memory and turn every failure into the same status.
+// golang.org/x/net/webdav is not used, because it saves interrupted uploads, moves and copies in several
+// steps, holds whole directories in memory, has no shared locks and turns every failure into the same status.
 package dav
 
 import (
@@ -276,7 +275,7 @@ func parsePath(escaped string) (id.Path, error) {
 // href returns the escaped URL path of path, without a final slash.
 func href(path id.Path) string {
 	u := url.URL{Path: strings.TrimSuffix(Prefix+string(path), "/")}
-	return u.EscapedPath()
+	return strings.ReplaceAll(u.EscapedPath(), "+", "%2B") // Some clients read a plus as a space.
 }
 
 // resolve returns the path that a URL in a header names.

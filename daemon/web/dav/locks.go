@@ -4,11 +4,10 @@ import (
 	"crypto/rand"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
-	"golang.org/x/net/webdav"
+	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 const (
@@ -17,31 +16,45 @@ const (
 	maxLockSeconds = 3600
 )
 
-// lockTable holds the exclusive locks of one login, in memory. They keep its own programs apart and
-// bind nobody else, whose concurrent edits become conflicts. Names are results of href.
-// It implements webdav.LockSystem, and its zero value is ready for concurrent use.
+// lockTable holds the locks of one login, in memory. They keep its own programs apart and
+// bind nobody else, whose concurrent edits become conflicts. Its zero value is ready for concurrent use.
 type lockTable struct {
 	mu      sync.Mutex
-	byToken map[string]heldLock
+	byToken map[string]lock
 }
 
-type heldLock struct {
-	webdav.LockDetails
+// lock is a write lock of RFC 4918.
+type lock struct {
+	root id.Path
+	// isDeep is set if the lock also covers everything below root.
+	isDeep bool
+	// isShared is set if other shared locks may cover the same paths.
+	isShared bool
+	ownerXML string
+	duration time.Duration
+
+	// The table sets these.
+	token   string
 	expires time.Time
 }
 
-func isWithin(name, root string) bool { return strings.HasPrefix(name+"/", root+"/") }
-
-func (l heldLock) covers(name string) bool {
-	if l.ZeroDepth {
-		return name == l.Root
+func (l lock) covers(path id.Path) bool {
+	if l.isDeep {
+		return path.Within(l.root)
 	}
-	return isWithin(name, l.Root)
+	return path == l.root
+}
+
+func (l lock) conflictsWith(other lock) bool {
+	if l.isShared && other.isShared {
+		return false
+	}
+	return l.covers(other.root) || other.covers(l.root)
 }
 
 // expire needs t.mu.
 func (t *lockTable) expire(now time.Time) {
-	maps.DeleteFunc(t.byToken, func(_ string, l heldLock) bool { return !now.Before(l.expires) })
+	maps.DeleteFunc(t.byToken, func(_ string, l lock) bool { return !now.Before(l.expires) })
 }
 
 func (t *lockTable) isEmpty(now time.Time) bool {
@@ -51,86 +64,89 @@ func (t *lockTable) isEmpty(now time.Time) bool {
 	return len(t.byToken) == 0
 }
 
-// covers reports whether token is that of a lock on name.
-func (t *lockTable) covers(now time.Time, token, name string) bool {
+// covers reports whether token is that of a lock on path.
+func (t *lockTable) covers(now time.Time, token string, path id.Path) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.expire(now)
-	l, ok := t.byToken[token]
-	return ok && l.covers(name)
+	return t.anyCovers([]string{token}, path)
 }
 
-// allows reports whether tokens include those of all locks on name and below it.
-func (t *lockTable) allows(now time.Time, name string, tokens []string) bool {
+// anyCovers reports whether one of tokens is that of a lock on path. It needs t.mu.
+func (t *lockTable) anyCovers(tokens []string, path id.Path) bool {
+	return slices.ContainsFunc(tokens, func(token string) bool {
+		l, ok := t.byToken[token]
+		return ok && l.covers(path)
+	})
+}
+
+// allows reports whether tokens include one for everything that is locked at path or below it. Where shared locks
+// overlap, the token of any of them will do.
+func (t *lockTable) allows(now time.Time, path id.Path, tokens []string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.expire(now)
-	for token, l := range t.byToken {
-		affected := l.covers(name) || isWithin(l.Root, name)
-		if affected && !slices.Contains(tokens, token) {
+	for _, l := range t.byToken {
+		if l.covers(path) && !t.anyCovers(tokens, path) {
+			return false
+		}
+		if l.root.Within(path) && !t.anyCovers(tokens, l.root) {
 			return false
 		}
 	}
 	return true
 }
 
-// dropWithin ends the locks on name and below it, once that is gone.
-func (t *lockTable) dropWithin(name string) {
+// dropWithin ends the locks on path and below it, once that is gone.
+func (t *lockTable) dropWithin(path id.Path) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.byToken, func(_ string, l heldLock) bool { return isWithin(l.Root, name) })
+	maps.DeleteFunc(t.byToken, func(_ string, l lock) bool { return l.root.Within(path) })
 }
 
-// Confirm refuses, because the methods that would ask have been checked with allows.
-func (t *lockTable) Confirm(time.Time, string, string, ...webdav.Condition) (func(), error) {
-	return nil, webdav.ErrConfirmationFailed
-}
-
-// Create implements webdav.LockSystem. The duration must be finite.
-func (t *lockTable) Create(now time.Time, details webdav.LockDetails) (string, error) {
+// create returns wanted with its token, or false if it conflicts with another lock or the table is full.
+func (t *lockTable) create(now time.Time, wanted lock) (lock, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.expire(now)
 	if len(t.byToken) >= maxLocks {
-		return "", webdav.ErrLocked
+		return lock{}, false
 	}
-	wanted := heldLock{LockDetails: details, expires: now.Add(details.Duration)}
 	for _, l := range t.byToken {
-		if l.covers(wanted.Root) || wanted.covers(l.Root) {
-			return "", webdav.ErrLocked
+		if l.conflictsWith(wanted) {
+			return lock{}, false
 		}
 	}
 	if t.byToken == nil {
-		t.byToken = make(map[string]heldLock)
+		t.byToken = make(map[string]lock)
 	}
-	token := "urn:lockstep:" + rand.Text()
-	t.byToken[token] = wanted
-	return token, nil
+	wanted.token = "urn:lockstep:" + rand.Text()
+	wanted.expires = now.Add(wanted.duration)
+	t.byToken[wanted.token] = wanted
+	return wanted, true
 }
 
-// Refresh implements webdav.LockSystem. The duration must be finite.
-func (t *lockTable) Refresh(now time.Time, token string, duration time.Duration) (webdav.LockDetails, error) {
+// refresh makes a lock last for duration from now. It returns false if there is no such lock.
+func (t *lockTable) refresh(now time.Time, token string, duration time.Duration) (lock, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.expire(now)
 	l, ok := t.byToken[token]
 	if !ok {
-		return webdav.LockDetails{}, webdav.ErrNoSuchLock
+		return lock{}, false
 	}
-	l.Duration = duration
+	l.duration = duration
 	l.expires = now.Add(duration)
 	t.byToken[token] = l
-	return l.LockDetails, nil
+	return l, true
 }
 
-// Unlock implements webdav.LockSystem.
-func (t *lockTable) Unlock(now time.Time, token string) error {
+// release ends a lock. It returns false if there is no such lock.
+func (t *lockTable) release(now time.Time, token string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.expire(now)
-	if _, ok := t.byToken[token]; !ok {
-		return webdav.ErrNoSuchLock
-	}
+	_, ok := t.byToken[token]
 	delete(t.byToken, token)
-	return nil
+	return ok
 }

@@ -1,19 +1,22 @@
 package dav
 
 import (
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
-	"golang.org/x/net/webdav"
+	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 func FuzzRequest(f *testing.F) {
 	for _, seed := range []string{
 		"/dav/a%20b/c/", "/dav/%2e%2e/x", "/dav/a%2Fb", "1700000000.5", `</dav/a> (Not <urn:x> ["tag"]) (<urn:y>)`, "((",
 		`<propfind xmlns="DAV:"><prop><getetag/><x xmlns="a&quot;b"/></prop></propfind>`,
+		`<propertyupdate xmlns="DAV:"><set><prop><x xmlns="a">b</x></prop></set></propertyupdate>`,
+		`<lockinfo><lockscope><shared/></lockscope><locktype><write/></locktype><owner><href>&lt;</href></owner></lockinfo>`,
 	} {
 		f.Add(seed)
 	}
@@ -28,6 +31,12 @@ func FuzzRequest(f *testing.F) {
 		}
 		if q, _ := parseQuery([]byte(text)); len(q.names) > maxProperties {
 			t.Errorf("%d properties", len(q.names))
+		}
+		if properties, _ := parsePropertyUpdate([]byte(text)); len(properties) > maxProperties {
+			t.Errorf("%d properties to change", len(properties))
+		}
+		if l, _ := parseLockInfo([]byte(text)); xml.Unmarshal([]byte("<owner>"+l.ownerXML+"</owner>"), new(struct{})) != nil {
+			t.Errorf("the owner %q is not XML", l.ownerXML)
 		}
 		if when, ok := parseUnixTime(text); ok && !isPlausible(when) {
 			t.Errorf("%v cannot be stored", when)
@@ -48,14 +57,14 @@ func TestLocksAreBoundedAndExpire(t *testing.T) {
 	var locks lockTable
 	now := time.Now()
 	for i := range maxLocks {
-		if _, err := locks.Create(now, webdav.LockDetails{Root: fmt.Sprint("/dav/d/", i), Duration: time.Minute}); err != nil {
-			t.Fatal(err)
+		if _, ok := locks.create(now, lock{root: id.Path(fmt.Sprint("d/", i)), duration: time.Minute}); !ok {
+			t.Fatalf("lock %d was refused", i)
 		}
 	}
-	if _, err := locks.Create(now, webdav.LockDetails{Root: "/dav/more", Duration: time.Minute}); !errors.Is(err, webdav.ErrLocked) {
-		t.Errorf("a lock beyond the limit: %v", err)
+	if _, ok := locks.create(now, lock{root: "more", duration: time.Minute}); ok {
+		t.Error("a lock beyond the limit was granted")
 	}
-	if locks.allows(now, "/dav/d", nil) || !locks.allows(now, "/dav/d2", nil) {
+	if locks.allows(now, "d", nil) || !locks.allows(now, "d2", nil) {
 		t.Error("the locks must protect their directory, and no other")
 	}
 	if !locks.isEmpty(now.Add(time.Minute)) {

@@ -45,7 +45,7 @@ func parseQuery(body []byte) (query, error) {
 		} `xml:"DAV: prop"`
 	}
 	if len(bytes.TrimSpace(body)) > 0 {
-		if xml.Unmarshal(body, &doc) != nil || len(doc.Prop.Names) > maxProperties {
+		if unmarshalXML(body, &doc) != nil || len(doc.Prop.Names) > maxProperties {
 			return query{}, errBadBody
 		}
 	}
@@ -180,7 +180,7 @@ func (l *listing) propertyValue(name xml.Name, path id.Path, e api.DriveEntry) (
 	case "getetag":
 		return etag(e), isFile
 	case "supportedlock":
-		return "<D:lockentry><D:lockscope><D:exclusive/></D:lockscope><D:locktype><D:write/></D:locktype></D:lockentry>", l.isLockable(path)
+		return supportedLocks, l.isLockable(path)
 	default:
 		return "", false
 	}

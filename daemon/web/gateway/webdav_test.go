@@ -169,6 +169,39 @@ func TestLocksAndDesktopMetadataCreateNoFiles(t *testing.T) {
 	}
 }
 
+func TestAnyHolderOfASharedLockMayWrite(t *testing.T) {
+	t.Parallel()
+	l := newMachine(t).start("").writer()
+	sharedBody := strings.Replace(lockBody, "exclusive", "shared", 1)
+	l.want(201, "MKCOL", "d", "")
+	first := l.want(201, "LOCK", "d/a", sharedBody).header.Get("Lock-Token")
+	second := l.want(201, "LOCK", "d/a", sharedBody).header.Get("Lock-Token")
+	other := l.want(201, "LOCK", "d/b", sharedBody).header.Get("Lock-Token")
+	l.want(423, "LOCK", "", lockBody)
+	l.want(423, "PUT", "d/a", "nobody")
+	l.want(201, "PUT", "d/a", "first", "If: ("+first+")")
+	l.want(204, "PUT", "d/a", "second", "If: ("+second+")")
+	l.want(423, "DELETE", "d", "", "If: </dav/d/a> ("+first+")")
+	l.want(204, "DELETE", "d", "", "If: </dav/d/a> ("+first+") </dav/d/b> ("+other+")")
+	l.want(200, "LOCK", "", lockBody)
+	l.want(423, "LOCK", "c", sharedBody)
+}
+
+func TestPlusIsEscapedInAnswers(t *testing.T) {
+	t.Parallel()
+	l := newMachine(t).start("").writer()
+	l.want(201, "PUT", "a+b", "x")
+	for _, answer := range []string{
+		l.want(207, "PROPFIND", "", "", "Depth: 1").body,
+		l.want(207, "PROPPATCH", "a%2Bb", setTimeBody).body,
+		l.want(200, "LOCK", "a+b", lockBody).body,
+	} {
+		if !strings.Contains(answer, "<D:href>/dav/a%2Bb</D:href>") {
+			t.Errorf("got %s", answer)
+		}
+	}
+}
+
 func TestHostilePathsAndContent(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
@@ -335,17 +368,43 @@ func TestLitmus(t *testing.T) {
 	}
 }
 
+// runLitmus requires every test to pass without a warning, except those that store a custom property.
 func runLitmus(t *testing.T, l login) {
-	summary := regexp.MustCompile(`(?m)^<- summary.*|.*(FAIL|WARNING).*`)
-	for _, suite := range []string{"basic", "copymove", "http", "props", "locks"} {
+	failure := regexp.MustCompile(`(\w+)\.* FAIL (.*)`)
+	for _, suite := range []struct {
+		name   string
+		passes int
+		fails  []string
+	}{
+		{name: "basic", passes: 16},
+		{name: "copymove", passes: 13},
+		{name: "http", passes: 4},
+		// Litmus skips the 16 tests that build on propset.
+		{name: "props", passes: 11, fails: []string{"propset", "propmanyns", "propget"}},
+		// After its PUT, owner_modify sets a property. It runs with an exclusive, a shared and a directory's lock.
+		{name: "locks", passes: 38, fails: []string{"owner_modify", "owner_modify", "owner_modify"}},
+	} {
 		cmd := exec.CommandContext(l.ctx, "litmus", l.URL, l.User, l.Password)
 		cmd.Dir = t.TempDir()
-		cmd.Env = append(os.Environ(), "TESTS="+suite)
-		out, err := cmd.CombinedOutput()
-		t.Log(strings.Join(summary.FindAllString(strings.ReplaceAll(string(out), "\r", "\n"), -1), "\n"))
-		// These two need properties of the client's own, and shared locks.
-		if err != nil && suite != "props" && suite != "locks" {
-			t.Errorf("%s: %v\n%s", suite, err, out)
+		cmd.Env = append(os.Environ(), "TESTS="+suite.name)
+		output, err := cmd.CombinedOutput()
+		if err != nil && len(suite.fails) == 0 {
+			t.Errorf("%s: %v", suite.name, err)
+		}
+		report := strings.ReplaceAll(string(output), "\r", "\n")
+		var failed []string
+		for _, match := range failure.FindAllStringSubmatch(report, -1) {
+			name, cause := match[1], match[2]
+			failed = append(failed, name)
+			isRefused := strings.HasPrefix(cause, "(PROPPATCH") && strings.Contains(cause, "403 Forbidden")
+			isNotStored := strings.HasPrefix(cause, "(No value given for property")
+			if !isRefused && !isNotStored {
+				t.Errorf("%s fails for another reason than a custom property: %s", name, cause)
+			}
+		}
+		summary := fmt.Sprintf(": %d passed, %d failed.", suite.passes, len(suite.fails))
+		if !slices.Equal(failed, suite.fails) || !strings.Contains(report, summary) || strings.Contains(report, "WARNING") {
+			t.Errorf("%s: want %d passes, no warning and the failures %q\n%s", suite.name, suite.passes, suite.fails, report)
 		}
 	}
 }

@@ -1,0 +1,106 @@
+package dav
+
+import (
+	"encoding/xml"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+// windowsNamespace has the times and attributes that Windows sets after each upload.
+const windowsNamespace = "urn:schemas-microsoft-com:"
+
+// property is one that a PROPPATCH sets or removes. One that it removes has no value.
+type property struct {
+	XMLName xml.Name
+	Value   string `xml:",chardata"`
+}
+
+func parsePropertyUpdate(body []byte) ([]property, error) {
+	var doc struct {
+		XMLName      xml.Name `xml:"DAV: propertyupdate"`
+		Instructions []struct {
+			Prop struct {
+				Properties []property `xml:",any"`
+			} `xml:"DAV: prop"`
+		} `xml:",any"`
+	}
+	if err := unmarshalXML(body, &doc); err != nil {
+		return nil, errBadBody
+	}
+	var properties []property
+	for _, instruction := range doc.Instructions {
+		properties = append(properties, instruction.Prop.Properties...)
+	}
+	if len(properties) == 0 || len(properties) > maxProperties {
+		return nil, errBadBody
+	}
+	for _, p := range properties {
+		if len(p.XMLName.Space)+len(p.XMLName.Local) > maxNameBytes {
+			return nil, errBadBody
+		}
+	}
+	return properties, nil
+}
+
+func (c *call) proppatch(target *api.DriveEntry) error {
+	if err := c.checkConditions(target, c.path); err != nil {
+		return err
+	}
+	// A file manager believes that it has written the metadata that was dropped.
+	if target == nil && !c.mayDrop() {
+		return errNotFound
+	}
+	body, err := io.ReadAll(c.r.Body)
+	if err != nil {
+		return errBadBody
+	}
+	properties, err := parsePropertyUpdate(body)
+	if err != nil {
+		return err
+	}
+	status := c.setProperties(target, properties)
+
+	var names strings.Builder
+	for _, p := range properties {
+		fmt.Fprintf(&names, `<%s xmlns="%s"/>`, p.XMLName.Local, escape(p.XMLName.Space))
+	}
+	location := href(c.path)
+	if target != nil && target.Kind == api.DriveDirectory {
+		location += "/"
+	}
+	c.answerXML(http.StatusMultiStatus, fmt.Sprintf(`<D:multistatus xmlns:D="DAV:"><D:response><D:href>%s</D:href>`+
+		`<D:propstat><D:prop>%s</D:prop><D:status>HTTP/1.1 %d %s</D:status></D:propstat></D:response></D:multistatus>`,
+		escape(location), names.String(), status, http.StatusText(status)))
+	return nil
+}
+
+// setProperties accepts only the properties of Windows, and keeps only the modification time. History has no
+// place for others. It returns the one status of all the properties.
+func (c *call) setProperties(target *api.DriveEntry, properties []property) int {
+	if slices.ContainsFunc(properties, func(p property) bool { return p.XMLName.Space != windowsNamespace }) {
+		return http.StatusForbidden
+	}
+	var modified time.Time
+	for _, p := range properties {
+		if p.XMLName.Local == "Win32LastModifiedTime" {
+			modified, _ = http.ParseTime(p.Value) // an invalid time is ignored
+		}
+	}
+	if target == nil || !isPlausible(modified) {
+		return http.StatusOK
+	}
+	change := api.DriveChange{Action: api.DriveSetAttributes, Path: api.RawPath(c.path), ModTime: modified}
+	if err := c.change(change); err != nil {
+		return http.StatusConflict
+	}
+	return http.StatusOK
+}
+
+// isPlausible reports whether t can be a file's time, which is stored in nanoseconds.
+func isPlausible(t time.Time) bool { return time.Unix(0, t.UnixNano()).Equal(t) }
