@@ -1,7 +1,8 @@
 // Sends one file by the tus protocol, however often the connection is lost.
 
-// Some proxies refuse requests of 100 MB, and many pass on nothing of one that is cut short.
-const REQUEST_BYTES = 32 << 20;
+// A file is sent in pieces, one in each request, of the first of these sizes that gets through. Some proxies refuse
+// requests of 100 MB, nginx by default those over 1 MB, and many pass on nothing of one that is cut short.
+const PIECE_BYTES = [32 << 20, 8 << 20, 1_000_000, 250_000];
 // A connection that dies with a change of network reports no error. It only stops.
 const STALL_MS = 45_000;
 const RETRY_MS = [0, 1000, 2000, 5000, 10_000];
@@ -26,14 +27,30 @@ const FINAL_STATUSES = {
  * @property {Record<string, string>} headers
  * @property {{path: string, folder?: string, replace?: string}} metadata The path is percent-encoded.
  *
+ * @typedef {{offset: number, bytes: number}} Piece
+ *
  * @typedef {object} Failure
  * @property {number} status 0 if there was no response.
  * @property {string} [message] The daemon's explanation.
+ * @property {Piece} [piece] What the request was sending, if it had a part of the file.
  *
  * @typedef {typeof import("tus-js-client")} Tus
  */
 
 let failedLoads = 0;
+// All uploads of this page share the size. A new page starts with the largest, in case the limit has been raised.
+let pieceBytes = PIECE_BYTES[0];
+
+/**
+ * shrinkPieces makes all further pieces smaller than one that did not get through. It returns false if it cannot.
+ * @param {Piece} refused
+ */
+function shrinkPieces(refused) {
+  const smaller = PIECE_BYTES.find((bytes) => bytes < refused.bytes);
+  if (!smaller) return false;
+  pieceBytes = Math.min(pieceBytes, smaller);
+  return true;
+}
 
 /** @returns {Promise<Tus | undefined>} */
 async function loadLibrary() {
@@ -118,6 +135,8 @@ export class Transfer {
   /** @type {string | null} The server's name for the upload. */
   #id = null;
   #failures = 0;
+  /** @type {number | null} The offset of the last piece that got no response. */
+  #unansweredOffset = null;
 
   /** @param {Parcel} parcel */
   constructor(parcel) {
@@ -140,6 +159,8 @@ export class Transfer {
       const failure = tus ? await this.#attempt(tus, onProgress, signal) : { status: 0 };
       if (!failure) return this.#forget();
       signal.throwIfAborted();
+      const tooLarge = this.#pieceTooLarge(failure);
+      if (tooLarge && shrinkPieces(tooLarge)) continue;
       const hasExpired = failure.status === 404 && this.#id !== null;
       if (hasExpired) this.#id = null;
       else if (!isTemporary(failure)) throw new Error(failure.message);
@@ -155,6 +176,22 @@ export class Transfer {
     this.#forget();
     const headers = { ...this.#parcel.headers, "Tus-Resumable": "1.0.0" };
     await fetch(this.#parcel.endpoint + this.#id, { method: "DELETE", headers }).catch(() => {});
+  }
+
+  /**
+   * pieceTooLarge returns the piece of a failure if a proxy seems to refuse it for its size.
+   *
+   * A proxy may close the connection before the browser has read its 413, which looks like a lost connection. But
+   * each attempt begins by asking the server for the offset. So if a piece is lost twice at the same offset, the
+   * server can be reached and yet gets nothing of it.
+   * @param {Failure} failure
+   */
+  #pieceTooLarge({ status, piece }) {
+    if (status === 413) return piece;
+    if (status !== 0 || !piece) return undefined;
+    const isLostAgain = piece.offset === this.#unansweredOffset;
+    this.#unansweredOffset = piece.offset;
+    return isLostAgain ? piece : undefined;
   }
 
   #forget() {
@@ -176,6 +213,9 @@ export class Transfer {
   #attempt(tus, onProgress, signal) {
     const { file, headers, metadata } = this.#parcel;
     const endpoint = new URL(this.#parcel.endpoint, location.href).href;
+    const chunkSize = pieceBytes;
+    /** @type {Piece | undefined} */
+    let piece;
     return new Promise((resolve) => {
       const interrupt = () => end({ status: 0 });
       let watchdog = setTimeout(interrupt, STALL_MS);
@@ -184,17 +224,22 @@ export class Transfer {
         upload.abort();
         clearTimeout(watchdog);
         signal.removeEventListener("abort", interrupt);
-        resolve(failure);
+        resolve(failure && { ...failure, piece });
       }
       const upload = new tus.Upload(file, {
         // Given both, the library would start over whenever a proxy reports that the daemon is away.
         ...(this.#id ? { uploadUrl: endpoint + this.#id } : { endpoint }),
         headers,
         metadata: { ...metadata, modified: String(file.lastModified), key: this.#key },
-        chunkSize: REQUEST_BYTES,
+        chunkSize,
         retryDelays: null,
         storeFingerprintForResuming: false,
         onUploadUrlAvailable: () => this.#remember(String(upload.url).slice(endpoint.length)),
+        onBeforeRequest: (request) => {
+          if (request.getMethod() !== "PATCH") return;
+          const offset = Number(request.getHeader("Upload-Offset"));
+          piece = { offset, bytes: Math.min(chunkSize, file.size - offset) };
+        },
         onProgress: (sent) => {
           clearTimeout(watchdog);
           watchdog = setTimeout(interrupt, STALL_MS);
