@@ -208,7 +208,8 @@ type Resumption struct {
 }
 
 // SkipTo advances the applied index to r.Index, and records the gap. It makes the voter's lanes continue with its
-// queue, and voids what the voter claims to store, since its disks went back in time too.
+// queue, and voids what the voter claims to store, since its disks went back in time too. It renews the
+// data fingerprints, because apps may have files that neither branch has.
 //
 // m must be a scratch copy that nothing else uses. After an error it must be discarded.
 func (m *StateMachine) SkipTo(r Resumption) error {
@@ -227,6 +228,10 @@ func (m *StateMachine) SkipTo(r Resumption) error {
 		if err := voidKeepers(t, r, f.ID); err != nil {
 			return err
 		}
+	}
+	standIn := logEntry{env: Envelope{Node: r.Voter, Sequence: id.Sequence(r.Index)}, time: wire.Nanos(r.Now)}
+	if err := newApplier(t, nil).shares.renewFingerprints(standIn); err != nil {
+		return err
 	}
 	t.set(gapKey(r.Index), appendUint64(nil, m.AppliedIndex()))
 	t.endEntry(r.Index)

@@ -475,7 +475,8 @@ func AddSuccessor(db *kv.DB, r command.NodeRecord) error {
 	return b.Commit(true)
 }
 
-// recoverCmd removes every member except the author and records them as lost. It suspends all shares.
+// recoverCmd removes every member except the author and records them as lost. It suspends all shares, and
+// renews the data fingerprints.
 func (w memberWriter) recoverCmd(e logEntry, c command.RecoverCmd) (Outcome, error) {
 	row := new(rowCluster)
 	if _, err := (reader{w.txn}).row([]byte{keyCluster}, row); err != nil {
@@ -500,7 +501,7 @@ func (w memberWriter) recoverCmd(e logEntry, c command.RecoverCmd) (Outcome, err
 		}
 		w.txn.set(nodeKey(keyLost, r.ID), packNode(r))
 	}
-	if err := w.shares.suspendAllShares(); err != nil {
+	if err := w.shares.recoverShares(e); err != nil {
 		return Outcome{}, err
 	}
 	// Allow a gap in the author's own lanes. Its latest proposals may have been lost with the

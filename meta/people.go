@@ -49,6 +49,8 @@ type Personal struct {
 	SuspendedWith command.ShareID
 	// Lost is true for a device that was revoked as lost.
 	Lost bool
+	// Renewal is the part of DataFingerprint that changes. Only the share of an own folder has one, and it starts as zero.
+	Renewal id.Digest
 }
 
 // IsPersonal reports whether s is a person's folder, device or link.

@@ -62,6 +62,8 @@ func (w shareWriter) shareCmd(e logEntry, c command.ShareCmd) (Outcome, error) {
 		return w.addCredential(e, c)
 	case command.PersonMount:
 		return w.renameMount(c)
+	case command.PersonRenew:
+		return acceptedOutcome, w.renewFingerprints(e)
 	}
 	return refused("unknown share operation %d", c.Op), nil
 }
@@ -316,9 +318,13 @@ func (w shareWriter) suspendSharesOf(r command.NodeRecord) error {
 	})
 }
 
-// suspendAllShares is for a recovery, whose history may lack a revocation.
-func (w shareWriter) suspendAllShares() error {
-	return w.updateSharesOnDeparture((*Share).suspend)
+// recoverShares suspends all shares, because a recovered history may lack a revocation. It may lack files too, so
+// the data fingerprints are renewed.
+func (w shareWriter) recoverShares(e logEntry) error {
+	return w.updateSharesOnDeparture(func(s *Share) {
+		s.suspend()
+		s.renewFingerprint(e)
+	})
 }
 
 func (w shareWriter) revokeSharesOf(f id.Folder) error {

@@ -166,6 +166,7 @@ type rowShare struct {
 	ResumedBy     []byte `codec:"R,omitempty"`
 	SuspendedWith []byte `codec:"W,omitempty"`
 	Lost          bool   `codec:"Z,omitempty"`
+	Renewal       []byte `codec:"F,omitempty"`
 }
 
 // rowUsage is apart from rowShare so that a guest's save does not wake the watchers of records.
@@ -185,6 +186,7 @@ func (w shareWriter) putShare(s Share) {
 		Label: s.Label, Device: wire.PutFixed(s.Device), Maker: wire.PutFixed(s.Maker), Replaced: s.Replaced,
 		Person: wire.PutFixed(s.Person), Mount: s.Mount, Limit: s.Limit, AddedBy: wire.PutFixed(s.AddedBy),
 		ResumedBy: wire.PutFixed(s.ResumedBy), SuspendedWith: wire.PutFixed(s.SuspendedWith), Lost: s.Lost,
+		Renewal: wire.PutFixed(s.Renewal),
 	}))
 	if s.Kind == command.SharePerson {
 		w.txn.set(personFolderKey(s.Person, s.ID), []byte{})
@@ -203,7 +205,7 @@ func decodeShare(i command.ShareID, b []byte) (Share, error) {
 		Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks, StaleSalt: w.StaleSalt, Label: w.Label,
 		Replaced: w.Replaced, Personal: Personal{Mount: w.Mount, Limit: w.Limit, Lost: w.Lost},
 	}
-	var errs [13]error
+	var errs [14]error
 	s.Folder, errs[0] = wire.GetFixed[id.Folder](w.Folder)
 	s.Invitation, errs[1] = wire.GetFixed[id.Digest](w.Invitation)
 	s.Guest, errs[2] = wire.GetFixed[id.Node](w.Guest)
@@ -217,5 +219,6 @@ func decodeShare(i command.ShareID, b []byte) (Share, error) {
 	s.AddedBy, errs[10] = wire.GetFixed[command.ShareID](w.AddedBy)
 	s.ResumedBy, errs[11] = wire.GetFixed[command.ShareID](w.ResumedBy)
 	s.SuspendedWith, errs[12] = wire.GetFixed[command.ShareID](w.SuspendedWith)
+	s.Renewal, errs[13] = wire.GetFixed[id.Digest](w.Renewal)
 	return s, errors.Join(errs[:]...)
 }

@@ -122,7 +122,7 @@ func concernsPerson(c Command) bool {
 		return false
 	}
 	switch share.Op {
-	case PersonAdd, PersonGrant, PersonAddDevice, PersonMount:
+	case PersonAdd, PersonGrant, PersonAddDevice, PersonMount, PersonRenew:
 		return true
 	}
 	hasNewKind := share.Kind == SharePerson || share.Kind.IsCredential()

@@ -59,6 +59,8 @@ const (
 	PersonGrant     ShareOp = 10 // ID, Person, Folder, Write, Mount
 	PersonAddDevice ShareOp = 11 // ID, Person, Kind, Name, Label, By; Invitation is the hash of its code or password
 	PersonMount     ShareOp = 12 // ID, Mount, By
+	// PersonRenew gives every person a new data fingerprint, because history may lack files that their apps have.
+	PersonRenew ShareOp = 13 // no fields
 )
 
 // Grant gives a device one folder.
