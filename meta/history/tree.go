@@ -158,6 +158,12 @@ func (t *Tree) At(i entry.ID, r id.Revision) Record {
 // Head returns an entry's newest version, or the zero Version if it is unknown.
 func (t *Tree) Head(i entry.ID) entry.Version { return t.At(i, t.head).Version }
 
+// IDStartingWith returns the first ID that has a prefix, among those of all stored versions. It returns entry.Root if
+// there is none.
+func (t *Tree) IDStartingWith(prefix []byte) entry.ID {
+	return t.record(append(t.versions.buf, prefix...), prefixLen+len(prefix)).ID
+}
+
 // Revision returns the revision of an entry's newest version, or 0 if it is unknown.
 func (t *Tree) Revision(i entry.ID) id.Revision { return t.At(i, t.head).Revision }
 

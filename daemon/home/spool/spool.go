@@ -54,16 +54,22 @@ func (d Dir) room() (int64, error) {
 	return int64(min(free, math.MaxInt64)), nil
 }
 
-// Admit returns ErrNoSpace if an upload that needs the given bytes is not worth starting. A guest can probe
-// for the limit, so that is rounded down: the exact free space would show what happens in other folders.
-func (d Dir) Admit(bytes int64) error {
+// Room returns how many bytes fit, or math.MaxInt64 if that is not known. A guest may learn the result, so it is
+// rounded down: the exact free space would show what happens in other folders.
+func (d Dir) Room() (int64, error) {
 	room, err := d.room()
+	if err != nil || d.Trusted || room == math.MaxInt64 {
+		return room, err
+	}
+	imprecision := max(0, bits.Len64(uint64(room))-3)
+	return room >> imprecision << imprecision, nil
+}
+
+// Admit returns ErrNoSpace if an upload that needs the given bytes exceeds Room, and so is not worth starting.
+func (d Dir) Admit(bytes int64) error {
+	room, err := d.Room()
 	if err != nil {
 		return err
-	}
-	if !d.Trusted {
-		imprecision := max(0, bits.Len64(uint64(room))-3)
-		room = room >> imprecision << imprecision
 	}
 	if bytes > room {
 		return ErrNoSpace

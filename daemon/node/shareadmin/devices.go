@@ -74,15 +74,40 @@ func (s *Service) addWithFolders(ctx context.Context, action string, r api.Devic
 		return none, err
 	}
 	pairing.Code = code
-	pairing.URL = pairingURL(at, code)
+	pairing.URL = pairingURL(at.URL, code)
 	return pairing, nil
 }
 
-func pairingURL(at site.Site, code string) string { return at.URL + "/#pair=" + code }
+func pairingURL(origin, code string) string { return origin + "/#pair=" + code }
 
 // addToPerson implements AddDevice for a person. by is as in command.ShareCmd. The caller has caught up with the leader.
 func (s *Service) addToPerson(
 	ctx context.Context, person meta.Share, by command.ShareID, r api.DeviceAddRequest,
+) (api.Pairing, error) {
+	if r.App {
+		password := randomText()
+		pairing, err := s.addCredential(ctx, person, by, r, id.Sum([]byte(password)))
+		if err != nil || r.DryRun {
+			return pairing, err
+		}
+		pairing.URL = pairing.ServedBy.URL + "/dav/"
+		pairing.User = person.Name
+		pairing.Password = password
+		return pairing, nil
+	}
+	code := newCode()
+	pairing, err := s.addCredential(ctx, person, by, r, hashCode(code))
+	if err != nil || r.DryRun {
+		return pairing, err
+	}
+	pairing.Code = code
+	pairing.URL = pairingURL(pairing.ServedBy.URL, code)
+	return pairing, nil
+}
+
+// addCredential is like addToPerson, with the hash of the code or password. The result lacks the secret and the URL.
+func (s *Service) addCredential(
+	ctx context.Context, person meta.Share, by command.ShareID, r api.DeviceAddRequest, secret id.Digest,
 ) (none api.Pairing, _ error) {
 	const action = "add device"
 	at, err := s.pairingSite(action)
@@ -92,37 +117,21 @@ func (s *Service) addToPerson(
 	if r.DryRun {
 		return api.Pairing{Serving: at.Describe()}, nil
 	}
-	cmd := command.ShareCmd{Op: command.PersonAddDevice, Person: person.ID, By: by, Label: strings.TrimSpace(r.Name)}
-	rand.Read(cmd.ID[:]) // never fails: crypto/rand aborts the process instead
 	if err := sharename.Check(r.Name); err != nil {
 		return none, reason.Errorf(reason.InvalidRequest(), "%s: invalid %w", action, err)
 	}
-	cmd.Name = deviceName(person, r.Name)
+	cmd := command.ShareCmd{
+		Op: command.PersonAddDevice, Kind: command.ShareBrowser, Person: person.ID, By: by,
+		Name: deviceName(person, r.Name), Label: strings.TrimSpace(r.Name), Invitation: secret,
+	}
+	if r.App {
+		cmd.Kind = command.ShareApp
+	}
+	rand.Read(cmd.ID[:]) // never fails: crypto/rand aborts the process instead
 	if err := s.freeDeviceName(ctx, action, cmd); err != nil {
 		return none, err
 	}
-
-	secret := newCode()
-	cmd.Kind = command.ShareBrowser
-	cmd.Invitation = hashCode(secret)
-	if r.App {
-		secret = randomText()
-		cmd.Kind = command.ShareApp
-		cmd.Invitation = id.Sum([]byte(secret))
-	}
-	pairing, err := s.commitDevice(ctx, action, at, cmd)
-	if err != nil {
-		return none, err
-	}
-	if r.App {
-		pairing.URL = at.URL + "/dav/"
-		pairing.User = person.Name
-		pairing.Password = secret
-		return pairing, nil
-	}
-	pairing.Code = secret
-	pairing.URL = pairingURL(at, secret)
-	return pairing, nil
+	return s.commitDevice(ctx, action, at, cmd)
 }
 
 // deviceName returns the plain name of a person's device, such as "sam.phone". History shows it as the author.

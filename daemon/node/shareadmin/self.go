@@ -7,6 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -58,6 +59,16 @@ func (s *Service) AddOwnDevice(ctx context.Context, by meta.Share, r api.DeviceA
 		return api.Pairing{}, err
 	}
 	return s.addToPerson(ctx, person, by.ID, api.DeviceAddRequest{Name: r.Name, App: r.App})
+}
+
+// AddOwnApp adds an app that has its password already to by's person. password is the id.Sum of that.
+func (s *Service) AddOwnApp(ctx context.Context, by meta.Share, name string, password id.Digest) error {
+	person, err := s.personOf(ctx, by)
+	if err != nil {
+		return err
+	}
+	_, err = s.addCredential(ctx, person, by.ID, api.DeviceAddRequest{Name: name, App: true}, password)
+	return err
 }
 
 // RemoveOwnDevice revokes a device of by's person, which may be by itself. It ignores r.Person.

@@ -2,10 +2,13 @@ package access
 
 import (
 	"context"
+	"errors"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // deviceOperations has the handlers with which a person's browser manages that person's devices.
@@ -29,18 +32,12 @@ func (o deviceOperations) list(context.Context, api.DevicesRequest) (api.Devices
 }
 
 func (o deviceOperations) add(ctx context.Context, r api.DeviceAddRequest) (api.Pairing, error) {
-	by, err := o.requester()
-	if err != nil {
-		return api.Pairing{}, err
-	}
 	if r.Person != "" || len(r.Folders) > 0 || r.DryRun {
 		return api.Pairing{}, ErrNotOffered
 	}
-	if sharename.Check(r.Name) != nil {
-		return api.Pairing{}, errBadName
-	}
-	if !o.mayAdd(by) {
-		return api.Pairing{}, errDevicesTooFast
+	by, err := o.admitNew(r.Name)
+	if err != nil {
+		return api.Pairing{}, err
 	}
 	pairing, err := o.admin().AddOwnDevice(ctx, by, api.DeviceAddRequest{Name: r.Name, App: r.App})
 	if err != nil {
@@ -50,9 +47,47 @@ func (o deviceOperations) add(ctx context.Context, r api.DeviceAddRequest) (api.
 	return pairing, nil
 }
 
-// mayAdd counts a new device against its person's rate, which all their devices share.
-func (o deviceOperations) mayAdd(by meta.Share) bool {
-	return o.session.shares.memoryOf(meta.Share{ID: by.Person}).newDevices.Allow()
+// admitNew is like requester, for adding a device. It counts that against the person's rate, which all their devices
+// share.
+func (o deviceOperations) admitNew(name string) (meta.Share, error) {
+	by, err := o.requester()
+	if err != nil {
+		return by, err
+	}
+	if sharename.Check(name) != nil {
+		return by, errBadName
+	}
+	if !o.session.shares.memoryOf(meta.Share{ID: by.Person}).newDevices.Allow() {
+		return by, errDevicesTooFast
+	}
+	return by, nil
+}
+
+// ErrPasswordUsed means that Session.AddApp has been called with the same password before.
+var ErrPasswordUsed = errors.New("an app has had this password")
+
+// AddApp gives the session's person an app that has its password already. password is the id.Sum of that. Only a
+// person's browser may do this. Apart from ErrPasswordUsed, it fails like Do.
+func (s *Session) AddApp(ctx context.Context, name string, password id.Digest) error {
+	if s.kind != command.ShareBrowser {
+		return forClient(ErrNotOffered)
+	}
+	v := s.shares.opts.Machine.View()
+	_, isUsed, err := v.Shares().OfSecret(command.ShareApp, password)
+	if err := errors.Join(err, v.Close()); err != nil {
+		return s.shares.explain("add app", err)
+	}
+	if isUsed {
+		return ErrPasswordUsed
+	}
+	by, err := deviceOperations{session: s}.admitNew(name)
+	if err == nil {
+		err = s.shares.handlers.Admin().AddOwnApp(ctx, by, name, password)
+	}
+	if err != nil {
+		return s.shares.explain("add app", err)
+	}
+	return nil
 }
 
 func (o deviceOperations) remove(ctx context.Context, r api.DeviceRemoveRequest) (api.RemovedDevice, error) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -19,6 +20,7 @@ type Admin interface {
 	ChangeOwn(ctx context.Context, by meta.Share, cmd command.ShareCmd) ([]api.SiteWarning, error)
 	OwnDevices(by meta.Share) (api.Devices, error)
 	AddOwnDevice(ctx context.Context, by meta.Share, r api.DeviceAddRequest) (api.Pairing, error)
+	AddOwnApp(ctx context.Context, by meta.Share, name string, password id.Digest) error
 	RemoveOwnDevice(ctx context.Context, by meta.Share, r api.DeviceRemoveRequest) (api.RemovedDevice, error)
 	RenameMount(ctx context.Context, by meta.Share, share command.ShareID, name string) error
 }
@@ -34,14 +36,21 @@ func (o linkOperations) add(ctx context.Context, r api.ShareLinkRequest) (api.Sh
 	if err != nil {
 		return api.ShareLink{}, err
 	}
+	r.Target = target
+	return a.addLink(ctx, o.session.credential, r)
+}
+
+// addLink makes a link to r.Target, which must be a valid path in a's folder. by is the record of the person's device
+// that asks, or zero.
+func (a *Access) addLink(ctx context.Context, by meta.Share, r api.ShareLinkRequest) (api.ShareLink, error) {
 	if r.UploadOnly && !a.share.Write {
 		return api.ShareLink{}, pathError(reason.DriveReadOnly, "")
 	}
 	if !a.memory.newLinks.Allow() {
 		return api.ShareLink{}, errLinksTooFast
 	}
-	link, err := o.admin().DeviceLink(ctx, a.share, o.session.credential, api.ShareLinkRequest{
-		Target: target, Rev: r.Rev, Name: r.Name, Expires: r.Expires, NeverExpires: r.NeverExpires,
+	link, err := a.shares.handlers.Admin().DeviceLink(ctx, a.share, by, api.ShareLinkRequest{
+		Target: r.Target, Rev: r.Rev, Name: r.Name, Expires: r.Expires, NeverExpires: r.NeverExpires,
 		UploadOnly: r.UploadOnly, Quota: r.Quota, NoQuota: r.NoQuota,
 	})
 	if err != nil {

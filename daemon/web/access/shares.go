@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/drive"
 	"github.com/lockstep-sync/lockstep/daemon/history"
+	"github.com/lockstep-sync/lockstep/daemon/history/catalog"
 	"github.com/lockstep-sync/lockstep/daemon/history/rewind"
 	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
@@ -89,6 +90,7 @@ type Handlers struct {
 type Shares struct {
 	opts     Options
 	handlers Handlers
+	catalog  *catalog.Catalog
 
 	mu       sync.Mutex
 	memories map[command.ShareID]*memory // guarded by mu
@@ -118,7 +120,9 @@ type memory struct {
 }
 
 // New returns a Shares. It does no I/O.
-func New(o Options) *Shares { return &Shares{opts: o, memories: make(map[command.ShareID]*memory)} }
+func New(o Options) *Shares {
+	return &Shares{opts: o, catalog: catalog.New(o.Machine), memories: make(map[command.ShareID]*memory)}
+}
 
 // Register sets the handlers. Call it once, before any request is served.
 func (s *Shares) Register(h Handlers) { s.handlers = h }

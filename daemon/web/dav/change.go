@@ -36,6 +36,16 @@ func (c *call) put(target *api.DriveEntry) error {
 	if c.r.Header.Get("Content-Range") != "" {
 		return errPartialPut
 	}
+	body := &upload{body: c.r.Body, atEnd: c.checkMatchAgain}
+	err := c.save(target, body, c.r.ContentLength)
+	if body.failure != nil {
+		return body.failure
+	}
+	return err
+}
+
+// save gives the request's path the content data, whose size is -1 if it is not known.
+func (c *call) save(target *api.DriveEntry, data io.Reader, size int64) error {
 	if target != nil && target.Kind == api.DriveDirectory {
 		return errExists
 	}
@@ -43,7 +53,7 @@ func (c *call) put(target *api.DriveEntry) error {
 		return err
 	}
 	// With Base, an edit that someone else makes during the upload becomes a conflict and is kept.
-	change := api.DriveChange{Action: api.DriveSave, Path: api.RawPath(c.path), Base: target, Size: c.r.ContentLength}
+	change := api.DriveChange{Action: api.DriveSave, Path: api.RawPath(c.path), Base: target, Size: size}
 	if target == nil {
 		change.Base = &api.DriveEntry{} // So is a file that someone else creates.
 	}
@@ -54,13 +64,10 @@ func (c *call) put(target *api.DriveEntry) error {
 			return errBadHeader
 		}
 	}
-	body := &upload{body: c.r.Body, atEnd: c.checkMatchAgain}
-	saved, err := c.files.Change(c.r.Context(), change, body)
+	saved, err := c.files.Change(c.r.Context(), change, data)
 	mayNotCreate := target == nil && access.IsProtected(err)
 	isUnwanted := mayNotCreate || hasCode(err, reason.DriveIgnored.Code())
 	switch {
-	case body.failure != nil:
-		return body.failure
 	case isUnwanted && c.mayDrop():
 		return c.dropUpload()
 	case hasCode(err, reason.DriveExists.Code()) && change.Exclusive:
@@ -71,11 +78,19 @@ func (c *call) put(target *api.DriveEntry) error {
 		return err
 	}
 	c.w.Header().Set("ETag", etag(saved))
+	c.identify(saved)
 	if !change.ModTime.IsZero() {
 		c.w.Header().Set("X-OC-Mtime", "accepted")
 	}
 	c.answerWritten(target)
 	return nil
+}
+
+// identify tells an app the ID of what it has just written.
+func (c *call) identify(written api.DriveEntry) {
+	if c.isNextcloud() {
+		c.w.Header().Set("OC-FileId", c.files.Identify(c.path, written).ID)
+	}
 }
 
 func (c *call) dropUpload() error {
@@ -135,7 +150,8 @@ func (c *call) mkcol(target *api.DriveEntry) error {
 	if err := c.checkConditions(target, c.path); err != nil {
 		return err
 	}
-	err := c.change(api.DriveChange{Action: api.DriveMakeDirectory, Path: api.RawPath(c.path)})
+	change := api.DriveChange{Action: api.DriveMakeDirectory, Path: api.RawPath(c.path)}
+	made, err := c.files.Change(c.r.Context(), change, http.NoBody)
 	if hasCode(err, reason.DriveExists.Code()) {
 		return errExists
 	}
@@ -145,6 +161,7 @@ func (c *call) mkcol(target *api.DriveEntry) error {
 	if err != nil {
 		return err
 	}
+	c.identify(made)
 	c.answerWritten(nil)
 	return nil
 }

@@ -1,6 +1,9 @@
 // Package dav serves an [access.Namespace] over WebDAV (RFC 4918). Its client is a login or a person's app. Where this
 // package says "login", it means both.
 //
+// For apps it also speaks Nextcloud's dialect, which has other URLs for the same files, a few more properties, and
+// uploads in chunks.
+//
 // golang.org/x/net/webdav is not used, because it saves interrupted uploads, moves and copies in several
 // steps, holds whole directories in memory, has no shared locks and turns every failure into the same status.
 package dav
@@ -10,6 +13,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -24,7 +28,26 @@ import (
 )
 
 // Prefix is the URL path of every login's root.
-const Prefix = "/dav/"
+const Prefix = plainRoot + "/"
+
+// plainRoot is the URL path of the root for any WebDAV client. Nextcloud's apps know only paths below nextcloudRoot.
+const (
+	plainRoot     = "/dav"
+	nextcloudRoot = "/remote.php"
+	uploadsRoot   = nextcloudRoot + "/dav/uploads/"
+)
+
+// rootPattern matches the start of a URL path, up to the root of the files or of the uploads. The name of the user in it
+// is ignored, because the password decides whose files these are.
+var rootPattern = regexp.MustCompile(`^(/dav|/remote\.php/(webdav|dav/(files|uploads)/[^/]+))(/|$)`)
+
+// Owns reports whether a URL path is one for WebDAV.
+func Owns(path string) bool {
+	return strings.HasPrefix(path+"/", Prefix) || IsForApps(path)
+}
+
+// IsForApps reports whether a URL path belongs to Nextcloud's dialect, which only a person's app may use.
+func IsForApps(path string) bool { return strings.HasPrefix(path+"/", nextcloudRoot+"/") }
 
 const (
 	// maxRequests limits the concurrent requests of one login.
@@ -88,28 +111,36 @@ var (
 	errElsewhere    = &refusal{http.StatusBadGateway, "The destination is not in this share."}
 )
 
-// Serve answers a request whose password has admitted it to files.
-func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, files *access.Namespace) {
+// Serve answers a request whose password has admitted it to files. origin is that of the site, as the client knows it.
+func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, files *access.Namespace, origin string) {
 	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
-	err := files.Explain(h.serve(w, r, files))
+	err := files.Explain(h.serve(w, r, files, origin))
 	if err == nil {
 		return
 	}
-	if refused, ok := errors.AsType[*refusal](err); ok {
-		http.Error(w, refused.text, refused.status)
-		return
-	}
-	status := access.HTTPStatus(err)
+	status, text := describe(err)
 	if status == http.StatusInternalServerError && r.Context().Err() == nil {
 		h.logLimit.Do(func() {
 			h.log.Warn("a WebDAV request failed", "login", files.Share().Name, "method", r.Method, "error", err)
 		})
 	}
-	http.Error(w, access.PublicText(err), status)
+	if IsForApps(r.URL.Path) {
+		writeAppError(w, status, text)
+	} else {
+		http.Error(w, text, status)
+	}
 }
 
-func (h *Handler) serve(w http.ResponseWriter, r *http.Request, files *access.Namespace) error {
-	path, err := parsePath(r.URL.EscapedPath())
+// describe returns what a client may know of a failure.
+func describe(err error) (status int, text string) {
+	if refused, ok := errors.AsType[*refusal](err); ok {
+		return refused.status, refused.text
+	}
+	return access.HTTPStatus(err), access.PublicText(err)
+}
+
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request, files *access.Namespace, origin string) error {
+	root, path, err := parsePath(r.URL.EscapedPath())
 	if err != nil {
 		return err
 	}
@@ -122,7 +153,10 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, files *access.Na
 	if r.Method != http.MethodPut {
 		r.Body = http.MaxBytesReader(w, r.Body, maxXMLBytes)
 	}
-	c := &call{w: w, r: r, path: path, files: files, locks: &s.locks, publicURL: h.publicURL()}
+	c := &call{w: w, r: r, root: root, path: path, files: files, locks: &s.locks, publicURL: h.publicURL(), origin: origin}
+	if strings.HasPrefix(root, uploadsRoot) {
+		return c.runUpload()
+	}
 	return c.run()
 }
 
@@ -159,13 +193,18 @@ func (h *Handler) dropIdleSessions() {
 
 // call is one request. Its methods return an error only if they have not begun the response.
 type call struct {
-	w         http.ResponseWriter
-	r         *http.Request
+	w http.ResponseWriter
+	r *http.Request
+	// root is the escaped URL path of the root, as the client has spelled it. path is relative to that.
+	root      string
 	path      id.Path
 	files     *access.Namespace
 	locks     *lockTable
 	publicURL string
+	origin    string
 }
+
+func (c *call) isNextcloud() bool { return c.root != plainRoot }
 
 func (c *call) run() error {
 	if err := c.files.CheckActive(c.path); err != nil {
@@ -250,31 +289,34 @@ func hasCode(err error, code reason.Code) bool {
 	return ok && e.Reason.Code == code
 }
 
-// parsePath returns the path in the share that an escaped URL path names. It drops repeated slashes,
-// which simple apps send. Dots and escaped slashes are errors.
-func parsePath(escaped string) (id.Path, error) {
-	rest, ok := strings.CutPrefix(escaped+"/", Prefix)
-	if !ok || strings.Contains(strings.ToLower(rest), "%2f") {
-		return "", errBadPath
+// parsePath splits an escaped URL path into the root, which has no final slash, and the path in the share. It drops
+// repeated slashes, which simple apps send. Dots and escaped slashes are errors.
+func parsePath(escaped string) (root string, _ id.Path, _ error) {
+	root = strings.TrimSuffix(rootPattern.FindString(escaped), "/")
+	if root == "" || strings.Contains(strings.ToLower(escaped), "%2f") {
+		return "", "", errBadPath
 	}
-	names := strings.FieldsFunc(rest, func(r rune) bool { return r == '/' })
+	names := strings.FieldsFunc(escaped[len(root):], func(r rune) bool { return r == '/' })
 	if len(names) == 0 {
-		return "", nil
+		return root, "", nil
 	}
 	plain, err := url.PathUnescape(strings.Join(names, "/"))
 	if err != nil {
-		return "", errBadPath
+		return "", "", errBadPath
 	}
 	path, err := id.ParsePath(plain)
 	if err != nil {
-		return "", errBadPath
+		return "", "", errBadPath
 	}
-	return path, nil
+	return root, path, nil
 }
 
 // href returns the escaped URL path of path, without a final slash.
-func href(path id.Path) string {
-	u := url.URL{Path: strings.TrimSuffix(Prefix+string(path), "/")}
+func (c *call) href(path id.Path) string { return c.root + escapePath(path) }
+
+// escapePath returns what follows the root in the URL of path.
+func escapePath(path id.Path) string {
+	u := url.URL{Path: strings.TrimSuffix("/"+string(path), "/")}
 	return strings.ReplaceAll(u.EscapedPath(), "+", "%2B") // Some clients read a plus as a space.
 }
 
@@ -291,7 +333,11 @@ func (c *call) resolve(reference string) (id.Path, error) {
 	if strings.ContainsAny(reference, "?#") {
 		return "", errBadPath
 	}
-	return parsePath(u.EscapedPath())
+	root, path, err := parsePath(u.EscapedPath())
+	if strings.HasPrefix(root, uploadsRoot) {
+		return "", errElsewhere
+	}
+	return path, err
 }
 
 // isOwnHost ignores ports, which proxies and tunnels change.

@@ -120,7 +120,7 @@ func (c *call) answerLock(status int, l lock) {
 		`<D:owner>%s</D:owner><D:timeout>Second-%d</D:timeout>`+
 		`<D:locktoken><D:href>%s</D:href></D:locktoken><D:lockroot><D:href>%s</D:href></D:lockroot>`+
 		`</D:activelock></D:lockdiscovery></D:prop>`,
-		scope, depth, l.ownerXML, l.duration/time.Second, l.token, escape(href(l.root))))
+		scope, depth, l.ownerXML, l.duration/time.Second, l.token, escape(c.href(l.root))))
 }
 
 func (c *call) unlock(*api.DriveEntry) error {

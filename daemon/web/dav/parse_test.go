@@ -13,7 +13,8 @@ import (
 
 func FuzzRequest(f *testing.F) {
 	for _, seed := range []string{
-		"/dav/a%20b/c/", "/dav/%2e%2e/x", "/dav/a%2Fb", "1700000000.5", `</dav/a> (Not <urn:x> ["tag"]) (<urn:y>)`, "((",
+		"/dav/a%20b/c/", "/dav/%2e%2e/x", "/dav/a%2Fb", "/remote.php/dav/files/sam/a+b",
+		"1700000000.5", `</dav/a> (Not <urn:x> ["tag"]) (<urn:y>)`, "((",
 		`<propfind xmlns="DAV:"><prop><getetag/><x xmlns="a&quot;b"/></prop></propfind>`,
 		`<propertyupdate xmlns="DAV:"><set><prop><x xmlns="a">b</x></prop></set></propertyupdate>`,
 		`<lockinfo><lockscope><shared/></lockscope><locktype><write/></locktype><owner><href>&lt;</href></owner></lockinfo>`,
@@ -21,8 +22,8 @@ func FuzzRequest(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		if path, err := parsePath(text); err == nil {
-			if again, err := parsePath(href(path)); err != nil || again != path {
+		if root, path, err := parsePath(text); err == nil {
+			if _, again, err := parsePath(root + escapePath(path)); err != nil || again != path {
 				t.Errorf("%q comes back from its URL as %q, %v", path, again, err)
 			}
 		}

@@ -3,11 +3,11 @@ package dav
 import (
 	"bytes"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -25,7 +25,7 @@ const (
 	listingBytes = 32 << 10
 )
 
-// liveProperties are those that propertyValue knows.
+// liveProperties are sent to a client that names none.
 var liveProperties = []string{"resourcetype", "displayname", "getlastmodified", "getcontentlength", "getcontenttype", "getetag", "supportedlock"}
 
 // query is the body of a PROPFIND.
@@ -92,97 +92,83 @@ func (c *call) propfind() error {
 		_, _ = io.WriteString(c.w, xml.Header+`<D:error xmlns:D="DAV:"><D:propfind-finite-depth/></D:error>`)
 		return nil
 	}
-	l := &listing{w: c.w, query: q, isLockable: c.files.CanWrite}
-	err = c.list(l, *target, withChildren)
+	l := newListing(c.w)
+	err = c.list(l, q, *target, withChildren)
 	if err != nil && l.begun {
 		panic(http.ErrAbortHandler) // a client could take a short listing for deletions
 	}
 	return err
 }
 
-func (c *call) list(l *listing, target api.DriveEntry, withChildren bool) error {
-	l.pending.WriteString(xml.Header + `<D:multistatus xmlns:D="DAV:">`)
-	if err := l.add(c.path, target); err != nil {
+func (c *call) list(l *listing, q query, target api.DriveEntry, withChildren bool) error {
+	if err := c.addEntry(l, q, c.path, target); err != nil {
 		return err
 	}
 	if withChildren {
-		err := c.files.List(c.r.Context(), c.path, func(e api.DriveEntry) error { return l.add(c.path.Join(string(e.Name)), e) })
-		if err != nil {
+		addChild := func(e api.DriveEntry) error { return c.addEntry(l, q, c.path.Join(string(e.Name)), e) }
+		if err := c.files.List(c.r.Context(), c.path, addChild); err != nil {
 			return err
 		}
 	}
-	l.pending.WriteString("</D:multistatus>\n")
-	return l.flush()
+	return l.end()
 }
 
-// listing writes a multi-status response.
-type listing struct {
-	w          http.ResponseWriter
-	query      query
-	isLockable func(id.Path) bool
-	pending    bytes.Buffer
-	begun      bool
-}
-
-func (l *listing) add(path id.Path, e api.DriveEntry) error {
+func (c *call) addEntry(l *listing, q query, path id.Path, e api.DriveEntry) error {
 	var found, missing strings.Builder
-	for _, name := range l.query.names {
-		value, ok := l.propertyValue(name, path, e)
+	for _, name := range q.names {
+		value, err := c.propertyValue(name, path, e)
 		switch {
-		case ok && l.query.namesOnly:
-			fmt.Fprintf(&found, "<D:%s/>", name.Local)
-		case ok:
-			fmt.Fprintf(&found, "<D:%s>%s</D:%[1]s>", name.Local, value)
-		case !l.query.all:
+		case err == nil && q.namesOnly:
+			fmt.Fprintf(&found, "<%s:%s/>", prefixes[name.Space], name.Local)
+		case err == nil:
+			fmt.Fprintf(&found, "<%s:%s>%s</%[1]s:%[2]s>", prefixes[name.Space], name.Local, value)
+		case !errors.Is(err, errNoProperty):
+			return err
+		case !q.all:
 			fmt.Fprintf(&missing, `<%s xmlns="%s"/>`, name.Local, escape(name.Space))
 		}
 	}
-	location := href(path)
+	location := c.href(path)
 	if e.Kind == api.DriveDirectory {
 		location += "/"
 	}
-	fmt.Fprintf(&l.pending, "<D:response><D:href>%s</D:href>", escape(location))
-	l.addGroup(found.String(), http.StatusOK)
-	l.addGroup(missing.String(), http.StatusNotFound)
-	l.pending.WriteString("</D:response>")
+	l.addResponse(location, found.String(), missing.String())
 	if l.pending.Len() < listingBytes {
 		return nil
 	}
 	return l.flush()
 }
 
+// listing writes a multi-status response.
+type listing struct {
+	w       http.ResponseWriter
+	pending bytes.Buffer
+	begun   bool
+}
+
+func newListing(w http.ResponseWriter) *listing {
+	l := &listing{w: w}
+	fmt.Fprintf(&l.pending, xml.Header+`<D:multistatus xmlns:D="DAV:" xmlns:oc=%q xmlns:nc=%q>`,
+		ownCloudNamespace, nextcloudNamespace)
+	return l
+}
+
+// addResponse adds one entry. found and missing are the XML of the properties that it has and lacks.
+func (l *listing) addResponse(location, found, missing string) {
+	fmt.Fprintf(&l.pending, "<D:response><D:href>%s</D:href>", escape(location))
+	l.addGroup(found, http.StatusOK)
+	l.addGroup(missing, http.StatusNotFound)
+	l.pending.WriteString("</D:response>")
+}
+
+func (l *listing) end() error {
+	l.pending.WriteString("</D:multistatus>\n")
+	return l.flush()
+}
+
 func (l *listing) addGroup(elements string, status int) {
 	if elements != "" {
 		fmt.Fprintf(&l.pending, "<D:propstat><D:prop>%s</D:prop><D:status>HTTP/1.1 %d %s</D:status></D:propstat>", elements, status, http.StatusText(status))
-	}
-}
-
-// propertyValue returns a property as XML, and false if e does not have it.
-func (l *listing) propertyValue(name xml.Name, path id.Path, e api.DriveEntry) (string, bool) {
-	if name.Space != davNamespace {
-		return "", false
-	}
-	isFile := e.Kind == api.DriveFile
-	switch name.Local {
-	case "resourcetype":
-		if isFile {
-			return "", true
-		}
-		return "<D:collection/>", true
-	case "displayname":
-		return escape(path.Base()), true
-	case "getlastmodified":
-		return e.ModTime.UTC().Format(http.TimeFormat), !e.ModTime.IsZero()
-	case "getcontentlength":
-		return strconv.FormatInt(e.Size, 10), isFile
-	case "getcontenttype":
-		return escape(contentType(path.Base())), isFile
-	case "getetag":
-		return etag(e), isFile
-	case "supportedlock":
-		return supportedLocks, l.isLockable(path)
-	default:
-		return "", false
 	}
 }
 

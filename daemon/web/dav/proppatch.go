@@ -70,7 +70,7 @@ func (c *call) proppatch(target *api.DriveEntry) error {
 	for _, p := range properties {
 		fmt.Fprintf(&names, `<%s xmlns="%s"/>`, p.XMLName.Local, escape(p.XMLName.Space))
 	}
-	location := href(c.path)
+	location := c.href(c.path)
 	if target != nil && target.Kind == api.DriveDirectory {
 		location += "/"
 	}

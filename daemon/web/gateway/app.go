@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"net/http"
+	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
@@ -19,9 +20,16 @@ type visitKey struct{}
 // VisitOf returns the Visit of a request to Options.App.
 func VisitOf(ctx context.Context) Visit { return ctx.Value(visitKey{}).(Visit) }
 
-func (s *Server) serveApp(w http.ResponseWriter, r *http.Request, from caller) {
-	s.opts.App.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), visitKey{}, Visit{s, from})))
+func (s *Server) withVisit(r *http.Request, from caller) *http.Request {
+	return r.WithContext(context.WithValue(r.Context(), visitKey{}, Visit{s, from}))
 }
+
+// Client returns the address of the client, or its network for IPv6.
+func (v Visit) Client() string { return strings.TrimSuffix(v.from.client.String(), "/32") }
+
+// Origin returns the origin at which the client has reached this site, without a final slash. The client may have
+// chosen it, so it is only for answers to that client.
+func (v Visit) Origin() string { return v.from.origin }
 
 // CountGuess records a wrong secret, and reports whether the client has already tried too many.
 func (v Visit) CountGuess() (tooMany bool) { return v.server.countGuess(v.from) }

@@ -25,6 +25,7 @@ type budget struct {
 	connections *connlimit.Limiter
 	guesses     guessLimiter
 	clientOf    func(*http.Request) connlimit.Client
+	originOf    func(*http.Request) string
 }
 
 // track is for http.Server.ConnState.
@@ -38,6 +39,7 @@ func (b *budget) track(conn net.Conn, state http.ConnState) {
 // caller is the sender of a request.
 type caller struct {
 	client  connlimit.Client
+	origin  string // as in Visit.Origin
 	guesses *guessLimiter
 }
 
@@ -64,7 +66,7 @@ func (s *Server) OpenEntrance(
 ) *Entrance {
 	ctx, cancel := context.WithCancel(ctx)
 	e := &Entrance{
-		budget:     budget{connections: connlimit.New(maxVisitorsSpare, maxConnections), clientOf: peerOf},
+		budget:     budget{connections: connlimit.New(maxVisitorsSpare, maxConnections), clientOf: peerOf, originOf: requestedOrigin},
 		cancel:     cancel,
 		handshakes: rate.NewLimiter(handshakeRate, handshakeRate),
 		nextInLine: make(chan struct{}, 1),
@@ -79,6 +81,8 @@ func (s *Server) OpenEntrance(
 func peerOf(r *http.Request) connlimit.Client {
 	return connlimit.ClientAt(connlimit.PeerAt(r.RemoteAddr))
 }
+
+func requestedOrigin(r *http.Request) string { return "https://" + r.Host }
 
 // awaitTurn delays a handshake before any of its work. It limits their rate, because clients that stall
 // could hold any number of places. A network has one place in the line, so a flood delays only itself.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"net/http"
 	"sync/atomic"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -27,6 +28,7 @@ func (s *Server) Listen(e Endpoint) *Listener {
 		Endpoint: e, server: s,
 		budget: budget{connections: connlimit.New(maxSpare, maxConnections), clientOf: e.clientOf},
 	}
+	l.budget.originOf = func(*http.Request) string { return l.url } // A proxy may hide it from the request.
 	l.failure.Store(l.open())
 	return l
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
 	"github.com/lockstep-sync/lockstep/daemon/web/dav"
 	"github.com/lockstep-sync/lockstep/daemon/web/link"
+	"github.com/lockstep-sync/lockstep/daemon/web/nextcloud"
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -49,7 +50,7 @@ type Options struct {
 	UIURL   string
 	UIPorts []string
 	Shares  *access.Shares
-	// App serves the files app, at all paths but those of WebDAV and links. It may be nil. See [Visit].
+	// App serves the files app, at all paths but those of WebDAV, links and package nextcloud. It may be nil. See [Visit].
 	App http.Handler
 	Log *slog.Logger
 }
@@ -60,6 +61,8 @@ type Server struct {
 	turns turns
 	dav   *dav.Handler
 	links http.Handler
+	// apps has the endpoints that Nextcloud's apps use besides WebDAV.
+	apps *http.ServeMux
 
 	mu                   sync.Mutex // guards the fields below
 	siteURL, listenerURL string
@@ -70,6 +73,8 @@ type Server struct {
 func New(o Options) *Server {
 	s := &Server{opts: o, links: link.NewHandler(o.Shares, o.Log), urlChanged: make(chan struct{})}
 	s.dav = dav.NewHandler(s.proxiedURL, o.Log)
+	s.apps = http.NewServeMux()
+	nextcloud.Register(s.apps, s.admitApp)
 	return s
 }
 
@@ -121,7 +126,7 @@ func (s *Server) httpServer(
 	ctx context.Context, b *budget, accept func(context.Context, net.Conn) context.Context,
 ) *http.Server {
 	serve := func(w http.ResponseWriter, r *http.Request) {
-		s.serve(w, r, caller{client: b.clientOf(r), guesses: &b.guesses})
+		s.serve(w, r, caller{client: b.clientOf(r), origin: b.originOf(r), guesses: &b.guesses})
 	}
 	return &http.Server{
 		Handler: http.HandlerFunc(serve), ConnContext: accept, ConnState: b.track,
@@ -144,14 +149,16 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, from caller) {
 	h.Set("X-Robots-Tag", "noindex")
 
 	switch {
-	case strings.HasPrefix(r.URL.Path+"/", dav.Prefix):
-		s.serveLogin(response, r, from)
+	case dav.Owns(r.URL.Path):
+		s.serveLogin(response, r, from, func(files *access.Namespace) { s.dav.Serve(response, r, files, from.origin) })
+	case nextcloud.Owns(r.URL.Path):
+		s.apps.ServeHTTP(response, s.withVisit(r, from))
 	case strings.HasPrefix(r.URL.Path, linkPrefix):
 		s.serveLink(response, r, from)
 	case r.Method == http.MethodOptions:
 		h.Set("DAV", "1, 2") // Windows asks the root whether this is a WebDAV server
 	case s.opts.App != nil:
-		s.serveApp(response, r, from)
+		s.opts.App.ServeHTTP(response, s.withVisit(r, from))
 	default:
 		http.Error(response, "There is nothing at this address.", http.StatusNotFound)
 	}
@@ -169,18 +176,32 @@ func (s *Server) logPanic() {
 	panic(http.ErrAbortHandler)
 }
 
-// serveLogin serves WebDAV to a login or a person's app. It counts only wrong passwords as guesses. Many clients first
-// ask without one, and a phone may keep trying a revoked login.
-func (s *Server) serveLogin(w http.ResponseWriter, r *http.Request, from caller) {
+// admitApp implements nextcloud.Admit.
+func (s *Server) admitApp(w http.ResponseWriter, r *http.Request, serve func(*access.Namespace)) {
+	visit := VisitOf(r.Context())
+	s.serveLogin(w, r, visit.from, func(files *access.Namespace) {
+		queue := queueKey{activity: AppCalls, share: files.Share().ID}
+		if !s.turns.run(r.Context(), []queueKey{queue}, func() { serve(files) }) {
+			refuseForNow(w, "There are too many requests at once. Try again in a few minutes.")
+		}
+	})
+}
+
+// serveLogin calls serve if a request has the password of a login or a person's app. It counts only wrong passwords as
+// guesses. Many clients first ask without one, and a phone may keep trying a revoked login.
+func (s *Server) serveLogin(w http.ResponseWriter, r *http.Request, from caller, serve func(*access.Namespace)) {
 	user, password, ok := r.BasicAuth()
 	if !ok {
 		challenge(w, "Sign in with the user name and password of a WebDAV login.")
 		return
 	}
 	files, err := s.opts.Shares.WebDAV(user, password)
+	isForApps := dav.IsForApps(r.URL.Path) || nextcloud.Owns(r.URL.Path)
 	switch {
+	case err == nil && isForApps && !files.IsApp():
+		http.Error(w, "This login works only with plain WebDAV, at "+dav.Prefix+".", http.StatusForbidden)
 	case err == nil:
-		s.serveInTurn(w, r, files, from.client, func() { s.dav.Serve(w, r, files) })
+		s.serveInTurn(w, r, files, from.client, func() { serve(files) })
 	case errors.Is(err, access.ErrDenied):
 		s.answerGuess(w, from, func() { challenge(w, "The user name or password is wrong.") })
 	case errors.Is(err, access.ErrSuspended):

@@ -4,6 +4,8 @@
 // The last byte of an upload counts only once the file is saved. So no response says that an upload is complete
 // unless it is, and a client repeats a failed save by sending that byte again. A saved upload leaves a receipt, for
 // a client that has missed the last response. Only its owner can reach an upload, and nobody can read it back.
+//
+// The same store keeps the [Chunked] uploads of Nextcloud's apps.
 package resumable
 
 import (

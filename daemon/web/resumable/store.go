@@ -45,6 +45,9 @@ type record struct {
 	Attempted bool      `json:"attempted"`
 	Saved     bool      `json:"saved"`
 	Used      time.Time `json:"used"`
+	// IsChunked is set for a Chunked upload. Its Size is that of its Chunks, and of the one that is arriving.
+	IsChunked bool    `json:"chunked,omitempty"`
+	Chunks    []Chunk `json:"chunks,omitempty"`
 }
 
 type upload struct {
@@ -126,6 +129,9 @@ func decodeRecord(data []byte) (r record, ok bool) {
 	if json.Unmarshal(data, &r) != nil || r.Offset < 0 || r.Size > maxSize {
 		return record{}, false
 	}
+	if r.IsChunked {
+		return r, r.Offset == r.Size && r.Size == sizeOf(r.Chunks)
+	}
 	if r.Saved || r.Size == 0 {
 		return r, r.Offset == r.Size
 	}
@@ -198,6 +204,9 @@ func (s *Store) unfinishedLocked(share string) (bytes int64) {
 	}
 	return bytes
 }
+
+// Room returns the spool.Dir.Room of the disk that has the uploads.
+func (s *Store) Room() (int64, error) { return s.dir.Room() }
 
 // Usage describes the unfinished uploads of one share.
 type Usage struct {

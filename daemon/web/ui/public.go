@@ -51,6 +51,7 @@ func registerPublic(mux *http.ServeMux, entry publicDoor) *huma.OpenAPI {
 	web := newAPI(mux, entry, limited)
 	newFilesAPI(entry).register(web)
 	registerSite(web, siteResponse{Public: true}, entry)
+	entry.registerConnect(mux, web)
 	return web.OpenAPI()
 }
 

@@ -1,0 +1,156 @@
+package dav
+
+import (
+	"context"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/home/spool"
+	"github.com/lockstep-sync/lockstep/daemon/web/resumable"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// Nextcloud's apps send a large file in chunks, to a directory of its own below uploadsRoot:
+//
+//	MKCOL     NAME          begins the upload
+//	PUT       NAME/00001    adds a chunk
+//	PROPFIND  NAME          lists the chunks, so that the app can continue after an interruption
+//	MOVE      NAME/.file    saves the file. Its headers are those of a PUT, and a Destination.
+//	DELETE    NAME          gives up
+
+// wholeFile is the name that stands for all chunks of an upload.
+const wholeFile = ".file"
+
+var (
+	errNeedsLength = &refusal{http.StatusLengthRequired, "A chunk needs a Content-Length."}
+	errIncomplete  = &refusal{http.StatusBadRequest, "The chunks do not add up to the length of the file."}
+	errNoSpace     = &refusal{http.StatusInsufficientStorage, "The server does not have enough free space."}
+)
+
+// runUpload answers a request below uploadsRoot.
+func (c *call) runUpload() error {
+	name, chunk, _ := strings.Cut(string(c.path), "/")
+	if name == "" {
+		return errMethod
+	}
+	upload := c.files.Upload(name)
+	var err error
+	switch method := c.r.Method; {
+	case method == "MKCOL" && chunk == "":
+		err = c.beginUpload(upload)
+	case method == http.MethodPut && chunk != "":
+		err = c.putChunk(upload, chunk)
+	case method == "PROPFIND" && chunk == "":
+		err = c.listChunks(upload)
+	case method == "MOVE" && chunk == wholeFile:
+		err = c.finishUpload(upload)
+	case method == http.MethodDelete && chunk == "":
+		if err = upload.Discard(); err == nil {
+			c.w.WriteHeader(http.StatusNoContent)
+		}
+	default:
+		err = errMethod
+	}
+	if refused, ok := errors.AsType[*resumable.Refusal](err); ok {
+		return &refusal{refused.Status, refused.Message}
+	}
+	if errors.Is(err, spool.ErrNoSpace) {
+		return errNoSpace
+	}
+	return err
+}
+
+// uploadQuota goes by the Destination that newer apps send with each request of an upload. Some do not escape it, so
+// only its first name is read, which decides the folder.
+func (c *call) uploadQuota() (resumable.Quota, error) {
+	_, inFiles, _ := strings.Cut(c.r.Header.Get("Destination"), "/remote.php/dav/files/")
+	_, path, _ := strings.Cut(inFiles, "/")
+	first, _, _ := strings.Cut(path, "/")
+	if unescaped, err := url.PathUnescape(first); err == nil {
+		first = unescaped
+	}
+	return c.files.UploadQuota(id.Path(first))
+}
+
+func (c *call) beginUpload(upload resumable.Chunked) error {
+	quota, err := c.uploadQuota()
+	if err != nil {
+		return err
+	}
+	if err := upload.Begin(quota); err != nil {
+		return err
+	}
+	c.w.WriteHeader(http.StatusCreated)
+	return nil
+}
+
+func (c *call) putChunk(chunks resumable.Chunked, name string) error {
+	if c.r.ContentLength < 0 {
+		return errNeedsLength
+	}
+	quota, err := c.uploadQuota()
+	if err != nil {
+		return err
+	}
+	body := &upload{body: c.r.Body, atEnd: func() error { return nil }}
+	if err := chunks.Append(resumable.Chunk{Name: name, Size: c.r.ContentLength}, body, quota); err != nil {
+		return err
+	}
+	c.w.WriteHeader(http.StatusCreated)
+	return nil
+}
+
+// listChunks ignores which properties the app has asked for. Android's needs the lengths without asking for them.
+func (c *call) listChunks(upload resumable.Chunked) error {
+	chunks, err := upload.List()
+	if err != nil {
+		return err
+	}
+	l := newListing(c.w)
+	l.addResponse(c.href(c.path)+"/", "<D:resourcetype><D:collection/></D:resourcetype>", "")
+	for _, chunk := range chunks {
+		properties := fmt.Sprintf("<D:resourcetype/><D:getcontentlength>%d</D:getcontentlength>", chunk.Size)
+		l.addResponse(c.href(c.path.Join(chunk.Name)), properties, "")
+	}
+	return l.end()
+}
+
+// finishUpload goes on like a PUT to the destination. It keeps the chunks only if trying again could work.
+func (c *call) finishUpload(upload resumable.Chunked) error {
+	destination, err := c.resolve(c.r.Header.Get("Destination"))
+	if err != nil {
+		return err
+	}
+	err = upload.Finish(func(ctx context.Context, data *resumable.Data, size int64) error {
+		announced := c.r.Header.Get("OC-Total-Length")
+		if announced != "" && announced != strconv.FormatInt(size, 10) {
+			return errIncomplete
+		}
+		put := *c
+		put.r = c.r.WithContext(ctx)
+		put.r.Method = http.MethodPut
+		put.path = destination
+		if err := c.files.CheckActive(destination); err != nil {
+			return err
+		}
+		return put.write(func(target *api.DriveEntry) error { return put.save(target, data, size) })
+	})
+	if status, _ := describe(c.files.Explain(err)); err != nil && status < http.StatusInternalServerError {
+		_ = upload.Discard() // It may not exist.
+	}
+	return err
+}
+
+// writeAppError sends a failure in the form from which Nextcloud's apps show the text to their user.
+func writeAppError(w http.ResponseWriter, status int, text string) {
+	w.Header().Set("Content-Type", xmlType)
+	w.WriteHeader(status)
+	fmt.Fprintf(w, xml.Header+`<d:error xmlns:d="DAV:" xmlns:s="http://sabredav.org/ns"><s:message>%s</s:message></d:error>`,
+		escape(text))
+}

@@ -1,0 +1,206 @@
+package resumable
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/home/spool"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+const (
+	// maxChunks and maxChunkName keep a record small enough to write after each chunk.
+	maxChunks    = 10_000
+	maxChunkName = 40
+)
+
+var (
+	errNoUpload   = refuse(http.StatusNotFound, "There is no such upload. It may have expired.")
+	errBadChunk   = refuse(http.StatusBadRequest, "This chunk has an invalid name or length, or there are too many.")
+	errOutOfOrder = refuse(http.StatusConflict, "Send the chunks of a file one at a time, in the order of their names.")
+)
+
+// Chunk is a part of a Chunked upload.
+type Chunk struct {
+	Name string `json:"name"`
+	Size int64  `json:"size"`
+}
+
+// Chunked is an upload that arrives in named chunks, as Nextcloud's apps send it. Unlike with tus, the client need not
+// say how long the file is, or where it goes, until the end. The chunks must arrive in the order of their names, so
+// that they form one file on the disk.
+//
+// It shares the limits and the lifetime of all other uploads in its Store. Its methods fail with a *Refusal, with
+// spool.ErrNoSpace, or with an error of the disk. It is safe for concurrent use.
+type Chunked struct {
+	store     *Store
+	owner, id string
+}
+
+// Chunked returns the upload to which a client has given a name. It need not exist. owner is as in Destination.
+func (s *Store) Chunked(owner, name string) Chunked {
+	sum := id.Sum(fmt.Appendf(nil, "chunked %q %q", owner, name))
+	return Chunked{store: s, owner: owner, id: hex.EncodeToString(sum[:16])}
+}
+
+// Begin creates the upload. If that exists, it keeps its chunks.
+func (c Chunked) Begin(quota Quota) error {
+	u, err := c.store.add(c.id, record{Owner: c.owner, Share: quota.Share, IsChunked: true}, quota)
+	if err != nil {
+		return err
+	}
+	c.store.release(u)
+	return nil
+}
+
+// use calls fn while no other request uses the upload.
+func (c Chunked) use(fn func(*upload, record) error) error {
+	u := c.store.acquire(c.owner, c.id)
+	if u == nil {
+		return errNoUpload
+	}
+	defer c.store.release(u)
+	u.saving.Lock()
+	defer u.saving.Unlock()
+	r, exists := c.store.recordOf(u)
+	if !exists {
+		return errNoUpload
+	}
+	err := fn(u, r)
+	if errors.Is(err, spool.ErrLost) {
+		c.store.remove(u)
+		return errNoUpload
+	}
+	return err
+}
+
+// List returns the chunks that are safely on the disk, in order.
+func (c Chunked) List() (chunks []Chunk, _ error) {
+	err := c.use(func(_ *upload, r record) error {
+		chunks = r.Chunks
+		return nil
+	})
+	return chunks, err
+}
+
+// Discard deletes the upload.
+func (c Chunked) Discard() error {
+	return c.use(func(u *upload, _ record) error {
+		c.store.remove(u)
+		return nil
+	})
+}
+
+// Append adds a chunk, whose content is read from body. It replaces the last chunk if that has the same name, because
+// the client may have missed the answer. If it fails, nothing of the chunk is kept.
+func (c Chunked) Append(chunk Chunk, body io.Reader, quota Quota) error {
+	return c.use(func(u *upload, r record) error {
+		kept, err := chunksBefore(r.Chunks, chunk)
+		if err != nil {
+			return err
+		}
+		if len(kept) < len(r.Chunks) { // Forget the old chunk first, or a power cut could leave it half overwritten.
+			if err := c.keep(u, kept); err != nil {
+				return err
+			}
+		}
+		if err := c.reserve(u, sizeOf(kept)+chunk.Size, quota); err != nil {
+			return err
+		}
+		if err := c.write(sizeOf(kept), chunk.Size, body); err != nil {
+			return errors.Join(err, c.keep(u, kept))
+		}
+		return c.keep(u, slices.Concat(kept, []Chunk{chunk}))
+	})
+}
+
+// chunksBefore returns those of chunks that next is to follow.
+func chunksBefore(chunks []Chunk, next Chunk) ([]Chunk, error) {
+	isNumber := next.Name != "" && strings.Trim(next.Name, "0123456789-") == ""
+	fits := next.Size >= 0 && next.Size <= maxSize-sizeOf(chunks) && len(chunks) < maxChunks
+	if !isNumber || len(next.Name) > maxChunkName || !fits {
+		return nil, errBadChunk
+	}
+	if len(chunks) == 0 {
+		return nil, nil
+	}
+	last := chunks[len(chunks)-1]
+	// A shorter number is a smaller one, if the client does not pad them with zeros.
+	order := cmp.Or(cmp.Compare(len(next.Name), len(last.Name)), strings.Compare(next.Name, last.Name))
+	switch {
+	case order < 0:
+		return nil, errOutOfOrder
+	case order == 0:
+		return chunks[:len(chunks)-1], nil
+	}
+	return chunks, nil
+}
+
+func sizeOf(chunks []Chunk) (size int64) {
+	for _, chunk := range chunks {
+		size += chunk.Size
+	}
+	return size
+}
+
+// reserve counts the upload against a quota, with the size that it is about to have.
+func (c Chunked) reserve(u *upload, size int64, quota Quota) error {
+	c.store.mu.Lock()
+	defer c.store.mu.Unlock()
+	others := c.store.unfinishedLocked(quota.Share)
+	if u.record.Share == quota.Share {
+		others -= u.record.Size
+	}
+	if quota.IsLimited && size > quota.Room-others {
+		return quota.exceeded()
+	}
+	u.record.Share = quota.Share
+	u.record.Size = size
+	return nil
+}
+
+func (c Chunked) write(offset, size int64, body io.Reader) error {
+	data, err := c.store.dir.Resume(c.id, offset)
+	if err != nil {
+		return err
+	}
+	defer data.Close()
+	if _, err := io.CopyN(data, body, size); err != nil {
+		return err
+	}
+	return data.Sync()
+}
+
+// keep records that the upload consists of the given chunks.
+func (c Chunked) keep(u *upload, chunks []Chunk) error {
+	return c.store.update(u, func(r *record) {
+		r.Chunks = chunks
+		r.Size = sizeOf(chunks)
+		r.Offset = r.Size
+	})
+}
+
+// Finish calls save with the whole content, and deletes the upload if that works. A save may take longer than a client
+// or a proxy waits, so its context ends only with the Store.
+func (c Chunked) Finish(save func(ctx context.Context, data *Data, size int64) error) error {
+	return c.use(func(u *upload, r record) error {
+		data, err := c.store.dir.Resume(c.id, r.Offset)
+		if err != nil {
+			return err
+		}
+		defer u.charged.Store(false)
+		err = save(c.store.running, &Data{Reader: data.Content(), file: data, charged: &u.charged}, r.Offset)
+		data.Close()
+		if err == nil {
+			c.store.remove(u)
+		}
+		return err
+	})
+}

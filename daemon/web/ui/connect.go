@@ -1,0 +1,129 @@
+package ui
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/lockstep-sync/lockstep/daemon/web/access"
+	"github.com/lockstep-sync/lockstep/daemon/web/gateway"
+	"github.com/lockstep-sync/lockstep/daemon/web/nextcloud"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// An app signs in through a browser, by Nextcloud's login flow v2. Anyone can begin that, so it stores nothing:
+//
+//  1. The app gets a new random token, and the URL of a page. The URL has a signed ticket with the token's hash.
+//  2. The person opens that page in a paired browser, and agrees. That adds an app whose password has this hash.
+//  3. The app polls with its token. Once the token works as a password, the app gets it back, with the user name.
+
+const (
+	// connectLifetime is how long the person has to agree.
+	connectLifetime = 20 * time.Minute
+	// maxAppName limits the characters of what an app calls itself, and maxPollBytes the body of a poll.
+	maxAppName   = 60
+	maxPollBytes = 1 << 10
+)
+
+var errConnectExpired = newError(http.StatusForbidden, "this request has expired", "sign in again in the app")
+
+// connectTicket is an app's request to sign in.
+type connectTicket struct {
+	Password id.Digest `json:"password"` // its hash
+	App      string    `json:"app"`
+	Address  string    `json:"address"`
+	Time     time.Time `json:"time"`
+}
+
+type connectRequest struct {
+	Ticket string `json:"ticket"`
+	Name   string `json:"name,omitempty" doc:"The name of the new device. Only connect/approve reads it."`
+}
+
+type connectResponse struct {
+	App         string    `json:"app" doc:"What the app calls itself, which anyone can choose."`
+	Address     string    `json:"address" doc:"The network from which the app has asked."`
+	SameAddress bool      `json:"same_address" doc:"Whether this browser is in that network."`
+	Time        time.Time `json:"time"`
+}
+
+// registerConnect adds all steps of an app's signing in.
+func (d publicDoor) registerConnect(mux *http.ServeMux, web huma.API) {
+	mux.HandleFunc("POST "+nextcloud.SignInPath, d.beginConnect)
+	mux.HandleFunc("POST "+nextcloud.SignInPath+"/poll", d.pollConnect)
+	post(web, "connect/show", "Describe an app's request to sign in", d.showConnect)
+	post(web, "connect/approve", "Let an app that has asked for it use the person's folders", d.approveConnect)
+}
+
+func (d publicDoor) beginConnect(w http.ResponseWriter, r *http.Request) {
+	visit := gateway.VisitOf(r.Context())
+	token := rand.Text()
+	request := connectTicket{
+		Password: id.Sum([]byte(token)), App: appName(r.UserAgent()), Address: visit.Client(), Time: time.Now(),
+	}
+	signed, err := sign(d.key, "", request)
+	if err != nil {
+		toAPIError(err).write(w)
+		return
+	}
+	nextcloud.WriteJSON(w, http.StatusOK, map[string]any{
+		"login": visit.Origin() + "/#/connect/" + signed,
+		"poll":  map[string]any{"token": token, "endpoint": visit.Origin() + nextcloud.SignInPath + "/poll"},
+	})
+}
+
+// appName shortens a User-Agent to what can be shown. For this request, the apps send the name of their device.
+func appName(userAgent string) string {
+	var name []rune
+	for _, r := range strings.ToValidUTF8(userAgent, "") {
+		if unicode.IsGraphic(r) && len(name) < maxAppName {
+			name = append(name, r)
+		}
+	}
+	return strings.TrimSpace(string(name))
+}
+
+// pollConnect does not count a wrong token as a guess, because an app sends its own every second until it is right.
+func (d publicDoor) pollConnect(w http.ResponseWriter, r *http.Request) {
+	r.Body = http.MaxBytesReader(w, r.Body, maxPollBytes)
+	token := r.PostFormValue("token")
+	user, err := d.shares.UserOfApp(token)
+	if err != nil {
+		w.WriteHeader(http.StatusNotFound) // Android's app stops polling if there is a body.
+		return
+	}
+	origin := gateway.VisitOf(r.Context()).Origin()
+	nextcloud.WriteJSON(w, http.StatusOK, map[string]any{"server": origin, "loginName": user, "appPassword": token})
+}
+
+func (d publicDoor) openConnect(r connectRequest) (connectTicket, error) {
+	t, ok := verify[connectTicket](d.key, r.Ticket)
+	if !ok || time.Since(t.Value.Time) > connectLifetime {
+		return connectTicket{}, errConnectExpired
+	}
+	return t.Value, nil
+}
+
+func (d publicDoor) showConnect(ctx context.Context, r connectRequest) (connectResponse, error) {
+	t, err := d.openConnect(r)
+	isSame := t.Address == gateway.VisitOf(ctx).Client()
+	return connectResponse{App: t.App, Address: t.Address, SameAddress: isSame, Time: t.Time}, err
+}
+
+func (d publicDoor) approveConnect(ctx context.Context, r connectRequest) (struct{}, error) {
+	t, err := d.openConnect(r)
+	if err != nil {
+		return struct{}{}, err
+	}
+	err = callerOf(ctx).Node.(*access.Session).AddApp(ctx, r.Name, t.Password)
+	if errors.Is(err, access.ErrPasswordUsed) {
+		return struct{}{}, errConnectExpired
+	}
+	return struct{}{}, err
+}
