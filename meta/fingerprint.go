@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // DataFingerprint returns a string of hex digits that changes whenever history may have lost files that the person's
@@ -16,6 +17,21 @@ import (
 func (s Share) DataFingerprint() string {
 	sum := id.Sum(slices.Concat(s.Person[:], s.Renewal[:]))
 	return hex.EncodeToString(sum[:16])
+}
+
+// DataFingerprints returns the DataFingerprint of each person who has not been removed, by the person's ID.
+func (v ShareView) DataFingerprints() (map[command.ShareID]string, error) {
+	shares, err := v.records()
+	if err != nil {
+		return nil, err
+	}
+	fingerprints := make(map[command.ShareID]string)
+	for _, s := range shares {
+		if s.IsPerson() && !s.Revoked {
+			fingerprints[s.ID] = s.DataFingerprint()
+		}
+	}
+	return fingerprints, nil
 }
 
 // renewFingerprint gives s a new DataFingerprint if it is a person. The value comes from all of e, including its
