@@ -20,7 +20,7 @@ import (
 const recoverTimeout = 30 * time.Second
 
 type recoverOptions struct {
-	confirmed, removeOthers, dryRun bool
+	confirmed, removeOthers, dryRun, restored bool
 	// continueWith is the side of a split that goes on: sideThis, sideOthers, or empty to ask.
 	continueWith string
 }
@@ -54,7 +54,11 @@ and the command works even if a majority is online. This is implied on a machine
 that was removed.
 
 All shares are suspended, because this machine may have missed a revocation.
-Resume those that you still want with "lockstep share set".`,
+Resume those that you still want with "lockstep share set".
+
+After restoring your server from a snapshot, use --restored. It only makes
+people's apps send the files that the server lacks, where they would otherwise
+delete them. That helps only before an app syncs.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runRecover(cmd.Context(), a, o) },
 	}
@@ -62,6 +66,7 @@ Resume those that you still want with "lockstep share set".`,
 	cmd.Flags().BoolVar(&o.removeOthers, "remove-others", false, "keep all other machines out until they get new invites")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only list the machines that would be excluded")
 	cmd.Flags().StringVar(&o.continueWith, "continue-with", "", "in a split, the `SIDE` whose history continues: this or others")
+	cmd.Flags().BoolVar(&o.restored, "restored", false, "only tell people's apps that the server was restored to an earlier state")
 	return cmd
 }
 
@@ -71,6 +76,9 @@ func unconfirmedRecovery() error {
 }
 
 func runRecover(ctx context.Context, a *app, o recoverOptions) error {
+	if o.restored {
+		return runRestored(ctx, a, o)
+	}
 	guided := !o.confirmed && !o.dryRun
 	canGuide := a.prompt.ShouldAsk() && !a.out.JSON && !o.removeOthers
 	if guided && !o.removeOthers {
@@ -122,6 +130,29 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 		}
 	}
 	return printRecoveryAdvice(a.out.Stdout, res)
+}
+
+func runRestored(ctx context.Context, a *app, o recoverOptions) error {
+	if o != (recoverOptions{restored: true}) {
+		return badUsage("recover: --restored cannot be combined with other flags")
+	}
+	svc, err := a.daemon.service()
+	if err != nil {
+		return err
+	}
+	res, err := api.OpRestored.Call(ctx, svc, api.RestoredRequest{})
+	if err != nil {
+		return err
+	}
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
+	}
+	text := "at their next sync, people's apps send the files that the server lacks"
+	if res.Apps == 0 {
+		text = "no person has an app, so nothing was changed"
+	}
+	_, err = fmt.Fprintln(a.out.Stdout, text)
+	return err
 }
 
 func requestRecovery(ctx context.Context, a *app, svc api.Service, r api.RecoverRequest) (api.RecoverResult, error) {

@@ -21,6 +21,12 @@ var (
 		Summary: "End a person's devices and links, and keep their folder",
 		Web:     true,
 	})
+	// OpRestored is for a server that went back in time without noticing. It renews the data fingerprints.
+	OpRestored = unary[RestoredRequest, Restored](Operation{
+		Name: "recover/restored", Timeout: quickTimeout,
+		Summary: "Have people's apps send the files that a restored server lacks, and not delete them",
+		Web:     true,
+	})
 	OpPeople = unary[PeopleRequest, People](Operation{
 		Name: "people", Timeout: quickTimeout,
 		Summary: "List the people",
@@ -113,4 +119,13 @@ type PeopleRequest struct{}
 // People lists the people who have not been removed, sorted by name.
 type People struct {
 	People []Person `json:"people"`
+}
+
+// RestoredRequest says that the server was restored to an earlier state.
+type RestoredRequest struct{}
+
+// Restored is the result of OpRestored.
+type Restored struct {
+	// Apps counts the apps that people have. If it is 0, nothing was changed.
+	Apps int `json:"apps"`
 }

@@ -140,6 +140,7 @@ func (n *node) api() api.Handlers {
 	api.OpPersonAdd.Handle(h, people.Add)
 	api.OpPersonSet.Handle(h, people.Set)
 	api.OpPersonRemove.Handle(h, people.Remove)
+	api.OpRestored.Handle(h, people.Restored)
 	api.OpPeople.Handle(h, people.List)
 	api.OpDeviceAdd.Handle(h, shares.AddDevice)
 	api.OpDeviceRemove.Handle(h, shares.RemoveDevice)

@@ -5124,6 +5124,16 @@ components:
           description: Whether the directory is a synced folder. Only there are files that differ replaced, because they can be kept in .lockstep/reverted.
           type: boolean
       type: object
+    Restored:
+      additionalProperties: false
+      properties:
+        apps:
+          format: int64
+          type: integer
+      type: object
+    RestoredRequest:
+      additionalProperties: false
+      type: object
     Result:
       additionalProperties: false
       properties:
@@ -8597,6 +8607,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Make this node the only member of its cluster
+  /api/v1/recover/restored:
+    post:
+      operationId: recover-restored
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RestoredRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Restored"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Have people's apps send the files that a restored server lacks, and not delete them
   /api/v1/rejoin:
     post:
       operationId: rejoin

@@ -6,7 +6,7 @@ import { folderURL } from "../lib/router.js";
 import { refresh } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
-import { Dialog, openDialog } from "./actions.js";
+import { Dialog, notify, openDialog } from "./actions.js";
 import { Field, Loaded, Notice, Sentence } from "./basic.js";
 import { Code, NoSiteDialog, PairDialog } from "./devices.js";
 import { PublicDialog } from "./public.js";
@@ -202,5 +202,18 @@ export function RemovePersonDialog({ name, label = name, changed }) {
   return html`<${Dialog} title="Remove ${label}?" submit="Remove" danger action=${remove}>
     <p>All their devices are signed out for good, and their links end.</p>
     <p>Their own folder is kept, and stays private. You can give it back later.</p>
+  <//>`;
+}
+
+export function RestoredDialog() {
+  async function tell() {
+    await call("recover/restored", {});
+    notify("The apps will send the files that the server lacks");
+  }
+  return html`<${Dialog} title="Was this server restored?" submit="Tell the apps" action=${tell}>
+    <p>People’s apps will send the files that the server lacks, instead of deleting their own copies.</p>
+    <p>
+      This helps only for apps that have not synced since the restore. Files that were deleted lately may come back.
+    </p>
   <//>`;
 }
