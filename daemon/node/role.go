@@ -79,6 +79,6 @@ func memberRole() role {
 func memberServices(n *node) []func(context.Context) error {
 	return []func(context.Context) error{
 		n.keepers.Run, n.host.Run, n.access.Run, n.public.Run, n.upgrades.Run,
-		newSitePublisher(n).Run, n.revocations.Run,
+		newSitePublisher(n).Run, n.revocations.Run, n.appGate.Run,
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
+	"github.com/lockstep-sync/lockstep/daemon/web/appgate"
 	"github.com/lockstep-sync/lockstep/daemon/web/gateway"
 	"github.com/lockstep-sync/lockstep/daemon/web/public"
 	"github.com/lockstep-sync/lockstep/daemon/web/resumable"
@@ -29,6 +30,7 @@ type sharingLayer struct {
 	host     *host.Server // serves the guests of this cluster's folders
 	// revocations knows which machines still grant access that was taken away here.
 	revocations *site.Revocations
+	appGate     *appgate.Gate   // says when people's apps must wait
 	access      *access.Shares  // admits logins, links and devices
 	gateway     *gateway.Server // answers WebDAV and links
 	uploads     shareadmin.Uploads
@@ -66,7 +68,8 @@ func newSharingLayer(
 		Presence: network.peers.Presence, Level: consensus.proposer.Level, Changed: env.changes.Notify, Log: env.log,
 	})
 
-	l.access = access.New(accessOptions(env, stores, consensus, hist, l.receiver, l.host))
+	l.appGate = newAppGate(env, stores, network, consensus, folders, storage)
+	l.access = access.New(accessOptions(env, stores, consensus, hist, l.receiver, l.host, l.appGate))
 	l.gateway = newGateway(env, l.access, web.defaultPort)
 	l.uploads = shareadmin.Uploads{
 		Machine: stores.machine, Folders: folders.registry, Stores: []*resumable.Store{l.access.Uploads()},
@@ -93,11 +96,11 @@ type webUI struct {
 
 func accessOptions(
 	env *environment, stores *storeLayer, consensus *consensusLayer, hist *historyLayer,
-	receiver *transfer.Receiver, guests *host.Server,
+	receiver *transfer.Receiver, guests *host.Server, apps *appgate.Gate,
 ) access.Options {
 	return access.Options{
 		Machine: stores.machine, Reader: hist.reader, Writer: hist.writer, Receiver: receiver,
-		Now: consensus.quorum.LeaderTime, CheckInformed: guests.CheckInformed, Touch: guests.Touch,
+		Now: consensus.quorum.LeaderTime, CheckInformed: guests.CheckInformed, Touch: guests.Touch, ServesApps: apps.IsOpen,
 		History: hist.history.CommittedOnly(), Rewind: hist.rewind, Alerts: consensus.alerts, Log: env.log,
 		HasLeader: func() bool { return !consensus.quorum.Leader().IsZero() },
 		Uploads:   resumable.Open(spool.Dir{Path: env.home.Path(home.SharedUploadsDir), Reserve: env.settings.Reserve}),

@@ -31,6 +31,7 @@ func newStatusLayer(
 		Checkpoints: stores.checkpoints, Chunks: stores.chunks, DiskErrors: d.diskErrors,
 		Forecast: storage.forecast.Warnings, Repair: storage.repairer.Notice, Purge: storage.purger.Notice,
 		Refusals: consensus.proposer.Refusals, Visitors: sharing.host.Notice, Unaware: sharing.revocations.Notices,
+		Apps: sharing.appGate.Notice,
 	}
 	members := &status.ClusterReporter{
 		ID: env.cfg.Cluster, Raft: consensus.raft, Members: network.members, Quorum: consensus.quorum,

@@ -49,6 +49,8 @@ type Notices struct {
 	Refusals func() []propose.Refusal
 	// Visitors says why this node has stopped serving its shares to other people, or returns nil.
 	Visitors func() *reason.Reason
+	// Apps says why this node keeps people's apps waiting, or returns nil.
+	Apps func() *reason.Reason
 	// Unaware names the machines that have not heard that a share was revoked, and so may still serve it.
 	Unaware func() []*reason.Reason
 }
@@ -59,7 +61,7 @@ type Notices struct {
 func (n *Notices) Storage() []*reason.Reason {
 	out := slices.Concat(quarantineNotices(n.Home), n.savedRefs(), n.refusedSaves(), n.refusedMountSaves(), n.space(), n.Forecast())
 	out = slices.Concat(out, n.historyInTheWay(), n.removedFolders(), n.Unaware())
-	for _, r := range []*reason.Reason{n.Repair(), n.Purge(), n.Visitors(), n.DiskErrors.notice(time.Now())} {
+	for _, r := range []*reason.Reason{n.Repair(), n.Purge(), n.Visitors(), n.Apps(), n.DiskErrors.notice(time.Now())} {
 		if r != nil {
 			out = append(out, r)
 		}

@@ -2,7 +2,9 @@ package raftnode
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -127,6 +129,22 @@ func (n *Node) AppliedIndex() uint64 { return n.m.AppliedIndex() }
 // Applying reports whether the state machine is executing committed entries or restoring a snapshot. One
 // entry can take a minute if it changes a million paths.
 func (n *Node) Applying() bool { return n.fsm.applying.Load() }
+
+// WaitStartApplied blocks until the state machine has applied every command that was in the log when the node started,
+// and so shows nothing older than it did before. If the node does not know that they were committed, as after a crash,
+// that takes a leader. It fails like WaitApplied.
+func (n *Node) WaitStartApplied(ctx context.Context) error {
+	for {
+		// Look again each time, because a new leader can replace entries that were not committed.
+		last := n.logs.LastCommand(min(n.startMark.Index, n.raft.LastIndex()))
+		attempt, cancel := context.WithTimeout(ctx, time.Second)
+		err := n.WaitApplied(attempt, last.Index)
+		cancel()
+		if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+			return err
+		}
+	}
+}
 
 // WaitApplied blocks until the state machine has applied index. The index must come from some
 // node's AppliedIndex, because Raft's internal entries do not reach the state machine.

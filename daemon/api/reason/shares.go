@@ -87,3 +87,21 @@ var (
 			"and invite the guest again",
 	})
 )
+
+// Why a machine keeps people's apps waiting.
+var (
+	AppsAwaitHistory = define1("apps_await_history", nodes, Message{
+		Text: "people's apps are paused, because this machine lacks history that is on {nodes}, " +
+			"and they would delete the files that are missing here",
+		Advice: "keep {nodes} switched on and connected; if this does not end, run `lockstep recover --restored`, " +
+			"which makes the apps send those files again",
+	})
+	AppsAwaitStart = define("apps_await_start", Message{
+		Text:   "people's apps are paused, because this machine has not caught up since it started",
+		Advice: "switch on or reconnect your other machines; if they are gone for good, run `lockstep recover`",
+	})
+	AppsSuperseded = define("apps_superseded", Message{
+		Text:   "people's apps are paused on this machine, because another was recovered from its backup",
+		Advice: "connect the apps to that machine, or join this one to it",
+	})
+)

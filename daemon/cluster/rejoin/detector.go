@@ -216,7 +216,9 @@ func (d *Detector) Observe(from id.Node, beat peers.Heartbeat) {
 		return
 	}
 	facts := d.gather(from, beat)
-	found := finding{relation: facts.relation(), mayGiveWay: facts.mayGiveWay(), session: h.Session, at: time.Now()}
+	found := finding{
+		relation: facts.relation(), mayGiveWay: facts.mayGiveWay(), abandoned: facts.abandoned, session: h.Session, at: time.Now(),
+	}
 	d.mu.Lock()
 	run := d.recordRun(from, h)
 	if stale := facts.isStale(run.Old); stale != run.Old {
@@ -250,8 +252,9 @@ const reasonOldCopy = "its home directory was restored from an old copy"
 // finding is the result of comparing this node's history with that of one run of a member.
 type finding struct {
 	relation relation
-	// mayGiveWay is that of the facts.
+	// mayGiveWay and abandoned are those of the facts.
 	mayGiveWay bool
+	abandoned  bool
 	session    id.Session
 	at         time.Time
 }
@@ -290,6 +293,22 @@ func (d *Detector) notify() {
 // given way, which it normally does by itself within seconds.
 func (d *Detector) Diverged() []id.Node {
 	return d.online(func(r relation) bool { return r != compatible })
+}
+
+// Ahead returns the members that are known to have history which this node lacks, and will not get through the log.
+// A witness stays in the result when it goes offline or is removed, because this node has forgotten that history all
+// the same. A member that has merely forked does not, since it may be the one that is wrong.
+func (d *Detector) Ahead() (nodes []id.Node) {
+	d.mu.Lock()
+	findings := maps.Clone(d.findings)
+	d.mu.Unlock()
+	for node, f := range findings {
+		hasOtherBranch := f.relation == forked && !f.abandoned && d.opts.Peers.Online(node)
+		if f.relation == forgotten || hasOtherBranch {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
 }
 
 // online returns the online members whose relation matches.

@@ -41,6 +41,11 @@ var (
 	ErrUnavailable error = &publicError{http.StatusServiceUnavailable, "The server cannot do this at the moment. Try again later."}
 )
 
+// errAppMustWait is the answer to an app while Options.ServesApps is false.
+var errAppMustWait = &publicError{
+	http.StatusServiceUnavailable, "The server is checking that it has your newest files. Syncing continues afterwards.",
+}
+
 // Failures for a share that lacks the right to do something.
 var (
 	errForbidden = forbidden("You may not make this change.")

@@ -59,6 +59,7 @@ func (s *Shares) WebDAV(user, password string) (*Namespace, error) {
 }
 
 func (s *Shares) admitApp(user, password string) (*Namespace, error) {
+	isServed := s.opts.ServesApps() // Ask first, or the view could be from before the machine had caught up.
 	v := s.opts.Machine.View()
 	defer v.Close()
 	app, ok, err := v.Shares().OfSecret(command.ShareApp, id.Sum([]byte(password)))
@@ -74,6 +75,9 @@ func (s *Shares) admitApp(user, password string) (*Namespace, error) {
 	}
 	if !sharename.Matches(user, person.Name) {
 		return nil, ErrDenied
+	}
+	if !isServed {
+		return nil, errAppMustWait
 	}
 	// This session must not leave the package, because it offers the operations of the files API.
 	session := &Session{shares: s, kind: app.Kind, id: app.ID, credential: app}

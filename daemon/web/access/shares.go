@@ -67,6 +67,8 @@ type Options struct {
 	Now func() time.Time
 	// CheckInformed fails if this machine cannot be expected to know of a revocation.
 	CheckInformed func(*meta.View) error
+	// ServesApps is false while this machine may show an older state than a person's app has seen.
+	ServesApps func() bool
 	// Touch records that a share is in use.
 	Touch func(command.ShareID)
 	// History must have neither queued saves nor checkpoints.
