@@ -113,7 +113,7 @@ func runDeviceAdd(ctx context.Context, a *app, r api.DeviceAddRequest) error {
 // printPairing writes a new device's secret to standard output, and how to use it to standard error.
 func printPairing(a *app, p api.Pairing, titles folderTitles) error {
 	if p.App {
-		fmt.Fprint(a.out.Stderr, explainApp(p, titles))
+		fmt.Fprint(a.out.Stderr, drawQR(p.AppLink, a.out.UsesColour(a.out.Stderr)), explainApp(p, titles))
 		_, err := fmt.Fprintf(a.out.Stdout, "url       %s\nuser      %s\npassword  %s\n", p.URL, p.User, p.Password)
 		return err
 	}
@@ -125,7 +125,8 @@ func printPairing(a *app, p api.Pairing, titles folderTitles) error {
 func explainApp(p api.Pairing, titles folderTitles) string {
 	var sb strings.Builder
 	say := func(format string, args ...any) { output.Wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
-	say("enter these in a WebDAV app; the password is shown only now, and opens %s", deviceFoldersLabel(p.Device, titles))
+	say("scan this with Nextcloud's app for Android, or enter these in a WebDAV app; the password is shown only now, and opens %s",
+		deviceFoldersLabel(p.Device, titles))
 	say("to revoke it, run `%s`", shell.Commandf("lockstep device rm %s", p.Name))
 	return sb.String() + explainCertificate(p) + explainServing("your files", p.Serving)
 }

@@ -75,6 +75,8 @@ type Pairing struct {
 	// User and Password replace Code for an app.
 	User     string `json:"user,omitempty"`
 	Password string `json:"password,omitempty"`
+	// AppLink signs Nextcloud's Android app in, as a link or a QR code. It contains Password.
+	AppLink string `json:"app_link,omitempty"`
 	// Fingerprint is as in PublicStatus. It is set if the site has signed its own certificate, which the device's user
 	// must then compare and accept.
 	Fingerprint string `json:"fingerprint,omitempty"`

@@ -76,6 +76,8 @@ func TestStrangersAtTheGatewayAddNothingToTheLog(t *testing.T) {
 	targets := []string{
 		"/", "*", "/dav/", "/dav/secret", "/dav/../link/%00", "/link/", "/link/" + phone + "/",
 		"/link/" + secret("old-inbox") + "/", "/link/wrong/?zip",
+		"/remote.php/dav/files/phone/secret", "/remote.php/dav/uploads/phone/1", "/ocs/v2.php/cloud/user",
+		"/ocs/v2.php/apps/files_sharing/api/v1/shares", "/index.php/core/preview?fileId=1", "/index.php/login/v2/poll",
 	}
 	for _, name := range []string{"old", "old-inbox"} {
 		_, err := f.admin.Remove(f.ctx, api.ShareRemoveRequest{Folder: "docs", Name: name})

@@ -44,6 +44,22 @@ func davProbe(method string, allowed audience, target, body string, headers ...s
 	return probe{method, allowed, func(p prober) httpAnswer { return p.dav(method, target, body, headers...) }}
 }
 
+// connectProbe asks about a new request of an app to sign in.
+func connectProbe(operation string) probe {
+	return probe{operation, anyPerson, func(p prober) httpAnswer {
+		token, ticket := p.beginSignIn()
+		return p.post(operation, fmt.Sprintf(`{"ticket": %q, "name": %q}`, ticket, token))
+	}}
+}
+
+// appProbe sends a request of Nextcloud's apps. Its target is any path of the site.
+func appProbe(method string, allowed audience, target, body string, headers ...string) probe {
+	return probe{method, allowed, func(p prober) httpAnswer {
+		authorize := func(r *http.Request) { r.SetBasicAuth(p.user, p.password) }
+		return p.send(method, p.expand(target), p.expand(body), authorize, headers...)
+	}}
+}
+
 // ownFolderProbes has at least one row for each operation. To add one, name things that seedOwnFolder has made, and that
 // no earlier row has removed. Whatever has "secret" in its name or content must not be named here.
 var ownFolderProbes = []probe{
@@ -97,6 +113,17 @@ var ownFolderProbes = []probe{
 	apiProbe("share/set", nobody, `{"folder": "$folder", "name": "samira.spare", "resume": true}`),
 	apiProbe("device/rm", onlyOwner, `{"name": "samira.spare"}`),
 	apiProbe("alerts/dismiss", anyPerson, `{"ids": [1]}`),
+	connectProbe("connect/show"),
+	connectProbe("connect/approve"),
+
+	appProbe("GET", anyPerson, "/ocs/v2.php/cloud/user", ""),
+	appProbe("GET", onlyOwner, "/index.php/core/preview.png?file=/$rootdir/photo.jpg", ""),
+	appProbe("POST", onlyOwner, "/ocs/v2.php/apps/files_sharing/api/v1/shares", "shareType=3&path=/$rootdir",
+		formType, "OCS-APIRequest: true"),
+	appProbe("PROPFIND", onlyOwner, filesRoot+"$rootdir", androidProperties, "Depth: 1"),
+	appProbe("MKCOL", anyPerson, uploadsRoot+"upload", ""),
+	appProbe("PUT", anyPerson, uploadsRoot+"upload/1", "x"),
+	appProbe("MOVE", onlyOwner, uploadsRoot+"upload/.file", "", "Destination: "+filesRoot+"dir/chunked"),
 
 	davProbe("OPTIONS", anyPerson, "dir", ""),
 	davProbe("PROPFIND", onlyOwner, "dir", "", "Depth: 1"),

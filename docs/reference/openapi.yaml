@@ -1203,6 +1203,35 @@ components:
           type: string
           x-omitempty: true
       type: object
+    ConnectRequest:
+      additionalProperties: false
+      properties:
+        name:
+          description: The name of the new device. Only connect/approve reads it.
+          type: string
+          x-omitempty: true
+        ticket:
+          type: string
+      type: object
+    ConnectResponse:
+      additionalProperties: false
+      properties:
+        address:
+          description: The network from which the app has asked.
+          type: string
+        app:
+          description: What the app calls itself, which anyone can choose.
+          type: string
+        same_address:
+          description: Whether this browser is in that network.
+          type: boolean
+        time:
+          format: date-time
+          type: string
+      type: object
+    ConnectedResponse:
+      additionalProperties: false
+      type: object
     Connection:
       additionalProperties: false
       properties:
@@ -3859,6 +3888,9 @@ components:
           x-omitempty: true
         app:
           type: boolean
+          x-omitempty: true
+        app_link:
+          type: string
           x-omitempty: true
         code:
           type: string
@@ -7388,6 +7420,52 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Get a conflict and its versions
+  /api/v1/connect/approve:
+    post:
+      operationId: connect-approve
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ConnectRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ConnectedResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Let that app use the person's folders, on the public site
+  /api/v1/connect/show:
+    post:
+      operationId: connect-show
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ConnectRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ConnectResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Describe an app's request to sign in, on the public site
   /api/v1/content/{ticket}:
     get:
       operationId: content

@@ -93,6 +93,7 @@ func (s *Service) addToPerson(
 		pairing.URL = pairing.ServedBy.URL + "/dav/"
 		pairing.User = person.Name
 		pairing.Password = password
+		pairing.AppLink = "nc://login/user:" + person.Name + "&password:" + password + "&server:" + pairing.ServedBy.URL
 		return pairing, nil
 	}
 	code := newCode()

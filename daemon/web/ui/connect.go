@@ -9,8 +9,6 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/danielgtaylor/huma/v2"
-
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
 	"github.com/lockstep-sync/lockstep/daemon/web/gateway"
 	"github.com/lockstep-sync/lockstep/daemon/web/nextcloud"
@@ -53,12 +51,12 @@ type connectResponse struct {
 	Time        time.Time `json:"time"`
 }
 
-// registerConnect adds all steps of an app's signing in.
-func (d publicDoor) registerConnect(mux *http.ServeMux, web huma.API) {
+type connectedResponse struct{}
+
+// registerConnect adds the app's steps. The browser's are part of the files API.
+func (d publicDoor) registerConnect(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+nextcloud.SignInPath, d.beginConnect)
 	mux.HandleFunc("POST "+nextcloud.SignInPath+"/poll", d.pollConnect)
-	post(web, "connect/show", "Describe an app's request to sign in", d.showConnect)
-	post(web, "connect/approve", "Let an app that has asked for it use the person's folders", d.approveConnect)
 }
 
 func (d publicDoor) beginConnect(w http.ResponseWriter, r *http.Request) {
@@ -102,28 +100,33 @@ func (d publicDoor) pollConnect(w http.ResponseWriter, r *http.Request) {
 	nextcloud.WriteJSON(w, http.StatusOK, map[string]any{"server": origin, "loginName": user, "appPassword": token})
 }
 
-func (d publicDoor) openConnect(r connectRequest) (connectTicket, error) {
-	t, ok := verify[connectTicket](d.key, r.Ticket)
-	if !ok || time.Since(t.Value.Time) > connectLifetime {
-		return connectTicket{}, errConnectExpired
+// openConnect checks a ticket, and returns it with the session that has opened it. It works only on the public site.
+func (h filesAPI) openConnect(ctx context.Context, r connectRequest) (connectTicket, *access.Session, error) {
+	session, isPublic := callerOf(ctx).Node.(*access.Session)
+	t, isValid := verify[connectTicket](h.door.signer(), r.Ticket)
+	if !isPublic || !isValid || time.Since(t.Value.Time) > connectLifetime {
+		return connectTicket{}, nil, errConnectExpired
 	}
-	return t.Value, nil
+	return t.Value, session, nil
 }
 
-func (d publicDoor) showConnect(ctx context.Context, r connectRequest) (connectResponse, error) {
-	t, err := d.openConnect(r)
-	isSame := t.Address == gateway.VisitOf(ctx).Client()
-	return connectResponse{App: t.App, Address: t.Address, SameAddress: isSame, Time: t.Time}, err
-}
-
-func (d publicDoor) approveConnect(ctx context.Context, r connectRequest) (struct{}, error) {
-	t, err := d.openConnect(r)
+func (h filesAPI) showConnect(ctx context.Context, r connectRequest) (connectResponse, error) {
+	t, _, err := h.openConnect(ctx, r)
 	if err != nil {
-		return struct{}{}, err
+		return connectResponse{}, err
 	}
-	err = callerOf(ctx).Node.(*access.Session).AddApp(ctx, r.Name, t.Password)
+	isSame := t.Address == gateway.VisitOf(ctx).Client()
+	return connectResponse{App: t.App, Address: t.Address, SameAddress: isSame, Time: t.Time}, nil
+}
+
+func (h filesAPI) approveConnect(ctx context.Context, r connectRequest) (connectedResponse, error) {
+	t, session, err := h.openConnect(ctx, r)
+	if err != nil {
+		return connectedResponse{}, err
+	}
+	err = session.AddApp(ctx, r.Name, t.Password)
 	if errors.Is(err, access.ErrPasswordUsed) {
-		return struct{}{}, errConnectExpired
+		return connectedResponse{}, errConnectExpired
 	}
-	return struct{}{}, err
+	return connectedResponse{}, err
 }

@@ -31,6 +31,8 @@ func (h filesAPI) register(web huma.API) {
 	post(web, "qr", "Draw a text as a QR code", drawQR)
 	post(web, "upload-check", "Find out which files an upload would replace", h.checkUpload)
 	describeUploads(web)
+	post(web, "connect/show", "Describe an app's request to sign in, on the public site", h.showConnect)
+	post(web, "connect/approve", "Let that app use the person's folders, on the public site", h.approveConnect)
 
 	post(web, "link", "Create a download link for one version, valid for twelve hours", h.link)
 	getSigned(web, h.door, "content", "Download the version that a link refers to, or one range of it",

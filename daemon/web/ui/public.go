@@ -51,7 +51,7 @@ func registerPublic(mux *http.ServeMux, entry publicDoor) *huma.OpenAPI {
 	web := newAPI(mux, entry, limited)
 	newFilesAPI(entry).register(web)
 	registerSite(web, siteResponse{Public: true}, entry)
-	entry.registerConnect(mux, web)
+	entry.registerConnect(mux)
 	return web.OpenAPI()
 }
 

@@ -76,8 +76,9 @@ func TestBrowserPersonLooksAfterThemselves(t *testing.T) {
 	// She adds a browser and an app.
 	phone.goTo("Devices")
 	phone.click("Connect an app")
+	phone.fill("What do you want to connect?", "webdav")
 	phone.fill("Name", "Photo backup")
-	phone.click("Show the password")
+	phone.click("Next")
 	phone.see("/dav/")
 	phone.inspect("person-app")
 	phone.click("Close", "Add a device")
@@ -269,4 +270,59 @@ func TestBrowserPersonReportsAPhoneThatTheThiefRemoved(t *testing.T) {
 	phone.click("It was lost: phone", "Yes, it was")
 	phone.see("The link Holiday")
 	visitor{t}.get(link, 410)
+}
+
+// The computer's browser has never been used with Lockstep when the app opens it.
+func TestBrowserConnectsAnApp(t *testing.T) {
+	ctx := testContext(t, 5*time.Minute)
+	b := newBrowser(t, ctx)
+	b.do(chromedp.EmulateViewport(375, 800))
+	phone := appTest{b, newLinkOwner(t, ctx, householdFiles()).node, 375}
+	phone.run("machine", "set", phone.node.Name, "server=true")
+	sam := decode[api.AddedPerson](t, phone.run("person", "add", "Sam", "--write", folderName, "--json"))
+	phone.open(sam.Pairing.URL)
+	phone.click("Pair this device")
+	phone.see("Private")
+	phone.goTo("Devices")
+	phone.click("Connect an app")
+	phone.see("Nextcloud Files")
+	phone.see(sam.Pairing.ServedBy.URL)
+	phone.inspect("connect-computer")
+	phone.fill("What do you want to connect?", "android")
+	phone.fill("Name", "Camera")
+	phone.click("Next")
+	phone.until("the QR code", `() => document.querySelector("img.qr")?.naturalWidth > 0`)
+	phone.see("not been tested on a phone")
+	phone.inspect("connect-android")
+
+	const begin = `async () => (await fetch("index.php/login/v2", {method: "POST"})).text()`
+	flow := decode[struct {
+		Login string
+		Poll  struct{ Token string }
+	}](t, phone.call(begin))
+	pc := phone.anotherPhone()
+	pc.open(flow.Login)
+	pc.fill("Pairing code", decode[api.Pairing](t, pc.run("device", "add", "browser", "--person", "sam", "--json")).Code)
+	pc.click("Pair this device")
+	pc.see("If someone sent you this page, cancel")
+	pc.fill("Name", "Work PC")
+	pc.inspect("connect-question")
+	pc.click("Connect")
+	pc.see("Work PC is connected")
+	pc.inspect("connect-done")
+
+	// "Open in browser" in the file manager.
+	page := pc.call(`async (token) => {
+		const granted = await (await fetch("index.php/login/v2/poll", {method: "POST", body: new URLSearchParams({token})})).json();
+		const headers = {Authorization: "Basic " + btoa(granted.loginName + ":" + granted.appPassword), Depth: "0"};
+		const file = "remote.php/dav/files/sam/a%2Bb%20100%25.txt";
+		for (const body of ["first", "second"]) await fetch(file, {method: "PUT", headers, body});
+		const body = '<propfind xmlns="DAV:"><prop><privatelink xmlns="http://owncloud.org/ns"/></prop></propfind>';
+		const listing = await (await fetch(file, {method: "PROPFIND", headers, body})).text();
+		return listing.match(/privatelink>([^<]*)/)[1];
+	}`, flow.Poll.Token)
+	pc.open(page)
+	pc.see("a+b 100%.txt")
+	pc.see("sam.work-pc")
+	pc.inspect("connect-versions")
 }

@@ -8,6 +8,7 @@ import {
   massChangeText,
   ownFolderNote,
   revocationOf,
+  suggestedName,
 } from "../static/lib/person.js";
 
 const friday = new Date("2026-11-27T00:30:00");
@@ -59,4 +60,9 @@ test("only the activity of people is put into other words", () => {
   assert.equal(activityOf({ ...added, detail: "sam.phone" }, people), "The device “phone” was added for Sam on nas");
   assert.equal(activityOf({ ...added, detail: "samsung" }, people), "");
   assert.equal(activityOf({ code: "link_added", nodes: ["sam"], folder: "docs" }, people), "");
+});
+
+test("an app's device is named after its computer", () => {
+  assert.equal(suggestedName("Sams-PC (Desktop Client - Windows)"), "Sams-PC");
+  assert.equal(suggestedName(""), "Computer");
 });

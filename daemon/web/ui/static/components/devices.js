@@ -6,6 +6,7 @@ import { titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
+import { AppLogin, ComputerSteps, SystemField } from "./apps.js";
 import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice } from "./basic.js";
 import { CertificateNote, otherWarnings } from "./certificate.js";
 import { Command } from "./command.js";
@@ -151,6 +152,9 @@ const NO_PERSON = "no person";
 export function PairDialog(props) {
   const { app, changed } = props;
   const [name, setName] = useState(props.name ?? "");
+  const [system, setSystem] = useState(/** @type {import("./apps.js").System} */ ("computer"));
+  // A computer's program signs in through a browser, so what it needs is a code for that browser.
+  const needsPassword = app && system !== "computer";
   const [chosenOwner, setOwner] = useState(props.person);
   const [rights, setRights] = useState(/** @type {import("./terms.js").Rights} */ (new Map()));
   const [pairing, setPairing] = useState(/** @type {Api.Pairing | null} */ (null));
@@ -169,7 +173,7 @@ export function PairDialog(props) {
       openDialog(AddPersonDialog, {});
       return false;
     }
-    const access = owner === NO_PERSON ? { folders: foldersOf(rights) } : { person: owner, app };
+    const access = owner === NO_PERSON ? { folders: foldersOf(rights) } : { person: owner, app: needsPassword };
     setPairing(await call("device/add", { name, ...access }));
     changed?.();
     return false;
@@ -204,17 +208,26 @@ export function PairDialog(props) {
   }
   const form =
     plan.data && html`${!props.person && whose}${details()}<${Serving} ...${plan.data.site} turnOn=${turnOn} />`;
-  const secret = app
-    ? html`<${Password} pairing=${pairing} />`
-    : html`<${Code} key=${pairing?.code} pairing=${pairing} renew=${create} turnOn=${turnOn} />`;
-  const show = app ? "Show the password" : "Show the code";
+  /** @param {Api.Pairing} added */
+  function secret(added) {
+    if (!app) return html`<${Code} key=${added.code} pairing=${added} renew=${create} turnOn=${turnOn} />`;
+    const notes = html`<${SiteNotes} pairing=${added} turnOn=${turnOn} />`;
+    if (needsPassword) return html`<${AppLogin} pairing=${added} system=${system} />${notes}`;
+    return html`<${ComputerSteps} address=${added.served_by?.url}>
+        A browser opens. Type this code there within ten minutes, and choose Connect:<${Command} text=${added.code} />
+      <//>
+      ${notes}`;
+  }
+  const show = app ? "Next" : "Show the code";
   return html`<${Dialog}
     title=${title}
     submit=${form && !pairing && (owner === NEW_PERSON ? "Next" : show)}
     disabled=${owner === NO_PERSON && rights.size === 0}
     action=${create}
   >
-    ${plan.error && html`<${Obstacle} error=${plan.error} retry=${plan.reload} />`} ${pairing ? secret : form}
+    ${plan.error && html`<${Obstacle} error=${plan.error} retry=${plan.reload} />`}
+    ${app && !pairing && html`<${SystemField} value=${system} onValue=${setSystem} />`}
+    ${pairing ? secret(pairing) : form}
   <//>`;
 }
 
@@ -282,19 +295,6 @@ export function Code({ pairing, renew, turnOn }) {
     <${Command} text=${pairing.code} />
     <p class="muted">It works once, until ${dateTime(device.pair_by)}, for whoever has it.</p>
     <${SiteNotes} pairing=${pairing} turnOn=${turnOn} />`;
-}
-
-/** @param {{pairing: Api.Pairing}} props */
-function Password({ pairing }) {
-  /** @param {[string, string | undefined]} entry */
-  const line = ([label, text]) =>
-    html`<div>
-      <h3>${label}</h3>
-      <${Command} text=${text} />
-    </div>`;
-  return html`<p>Enter these in an app that supports WebDAV. The password is shown only now.</p>
-    ${Object.entries({ Address: pairing.url, User: pairing.user, Password: pairing.password }).map(line)}
-    <${SiteNotes} pairing=${pairing} />`;
 }
 
 /**

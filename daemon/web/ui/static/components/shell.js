@@ -7,6 +7,7 @@ import { folderURL, route } from "../lib/router.js";
 import { admin, followSession, openableFolders, outage, session, titleOf } from "../lib/session.js";
 import { forgetTransfers } from "../lib/transfer.js";
 import { html, useEffect, useLayoutEffect, useRef, useState } from "../lib/view.js";
+import { Connect } from "../pages/connect.js";
 import { Folder } from "../pages/folder.js";
 import { Home } from "../pages/home.js";
 import { OwnDevices } from "../pages/owndevices.js";
@@ -23,7 +24,7 @@ import { UploadTray } from "./upload.js";
 const pages = new Map(Object.entries({ "": Home, search: Search, shared: Shared }));
 
 /** @type {Map<string, Function>} */
-const personPages = new Map([...pages, ["devices", OwnDevices]]);
+const personPages = new Map([...pages, ["devices", OwnDevices], ["connect", Connect]]);
 
 const Brand = () => html`<a class="brand" href="#/"><img src="icon.svg" alt="" />Lockstep</a>`;
 

@@ -110,3 +110,9 @@ export function activityOf({ code, nodes, detail = "", folder, count: links = 1 
   }
   return "";
 }
+
+/**
+ * suggestedName returns a name for an app's device. Apps call themselves like "Sams-PC (Desktop Client - Windows)".
+ * @param {string} app
+ */
+export const suggestedName = (app) => app.replace(/\s*\(.*$/, "").slice(0, 30) || "Computer";

@@ -1,5 +1,6 @@
 // A person's own devices: adding and removing them.
 import { Button, Dialog, openDialog } from "../components/actions.js";
+import { AppLogin, ComputerSteps, SystemField } from "../components/apps.js";
 import { Badge, Card, Checkbox, Field, Icon, Loaded, Notice, PageHeader, Warning } from "../components/basic.js";
 import { CertificateNote, otherWarnings } from "../components/certificate.js";
 import { Command } from "../components/command.js";
@@ -231,23 +232,16 @@ function Code({ pairing, renew }) {
 }
 
 function AddAppDialog() {
+  const [system, setSystem] = useState(/** @type {import("../components/apps.js").System} */ ("computer"));
   const { field, pairing, create } = useNewDevice(true);
-  const form = html`<p>Get a password for an app that uses WebDAV, such as a photo backup or a file manager.</p>
-    ${field}`;
-  return html`<${Dialog} title="Connect an app" submit=${!pairing && "Show the password"} action=${create}>
-    ${pairing ? html`<${AppLogin} pairing=${pairing} />` : form}
+  if (pairing) {
+    return html`<${Dialog} title="Connect an app" action=${() => {}}>
+      <${AppLogin} pairing=${pairing} system=${system} /><${Warnings} pairing=${pairing} />
+    <//>`;
+  }
+  const isComputer = system === "computer";
+  return html`<${Dialog} title="Connect an app" submit=${!isComputer && "Next"} action=${create}>
+    <${SystemField} value=${system} onValue=${setSystem} />
+    ${isComputer ? html`<${ComputerSteps} address=${location.origin} />` : field}
   <//>`;
-}
-
-/** @param {{pairing: Api.Pairing}} props */
-function AppLogin({ pairing }) {
-  const lines = { "WebDAV address": pairing.url, User: pairing.user, Password: pairing.password };
-  /** @param {[string, string | undefined]} entry */
-  const line = ([label, text]) =>
-    html`<div class="field" role="group" aria-label=${label}>
-      <strong>${label}</strong><${Command} text=${text} />
-    </div>`;
-  return html`${Object.entries(lines).map(line)}
-    <${Warnings} pairing=${pairing} />
-    <p class="muted">Enter these in the app now, because the password cannot be shown again.</p>`;
 }

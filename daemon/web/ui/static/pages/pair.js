@@ -16,7 +16,8 @@ async function redeem(text) {
   const paired = await call("pair", { code: codeIn(text) }, undefined, "");
   if (token.value) forgetWork();
   keepToken(paired.token);
-  location.replace("#/");
+  // A code that was typed leaves the user on the page that they came for, such as an app's request to connect.
+  if (location.hash.startsWith("#pair=")) location.replace("#/");
 }
 
 /**
