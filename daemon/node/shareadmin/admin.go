@@ -111,7 +111,7 @@ func (s *Service) invite(ctx context.Context, action string, r api.ShareAddReque
 	}
 	// Refuse the name of a paired device. The user most likely wants to give that device another folder, and a device
 	// cannot redeem an invitation.
-	_, isDevice, err := s.deviceCalled(name)
+	_, isDevice, err := deviceList{s}.deviceCalled(name)
 	if err != nil {
 		return none, err
 	}

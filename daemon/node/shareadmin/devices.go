@@ -1,10 +1,8 @@
 package shareadmin
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
-	"maps"
 	"slices"
 	"strings"
 
@@ -45,7 +43,7 @@ func (s *Service) addWithFolders(ctx context.Context, action string, r api.Devic
 	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil { // Another machine may just have paired it.
 		return none, err
 	}
-	earlier, exists, err := s.deviceCalled(sharename.Plain(r.Name))
+	earlier, exists, err := deviceList{s}.deviceCalled(sharename.Plain(r.Name))
 	if err != nil {
 		return none, err
 	}
@@ -144,7 +142,7 @@ func deviceName(person meta.Share, written string) string {
 
 // freeDeviceName revokes the device that has the name of the one which cmd adds, if its code was never used.
 func (s *Service) freeDeviceName(ctx context.Context, action string, cmd command.ShareCmd) error {
-	earlier, exists, err := s.deviceCalled(cmd.Name)
+	earlier, exists, err := deviceList{s}.deviceCalled(cmd.Name)
 	if err != nil || !exists {
 		return err
 	}
@@ -163,7 +161,7 @@ func (s *Service) commitDevice(ctx context.Context, action string, at site.Site,
 	if _, err := s.commit(ctx, action, cmd); err != nil {
 		return api.Pairing{}, err
 	}
-	added, _, err := s.deviceCalled(cmd.Name)
+	added, _, err := deviceList{s}.deviceCalled(cmd.Name)
 	if err != nil {
 		return api.Pairing{}, err
 	}
@@ -327,12 +325,12 @@ func (s *Service) removeDevice(ctx context.Context, name string, lost bool, by m
 	if err != nil {
 		return none, err
 	}
-	found, exists, err := s.deviceCalled(name)
+	found, exists, err := deviceList{s}.deviceCalled(name)
 	if err != nil {
 		return none, err
 	}
 	isAllowed := func(share meta.Share) bool { return !by.IsPersonal() || share.Person == by.Person }
-	adders := s.addersOfWorking(before, by.ID)
+	adders := deviceList{s}.addersOfWorking(before, by.ID)
 	// A loss concerns every device that has had the name. A thief may have revoked the stolen one, and given its name
 	// to a decoy.
 	var revocations []command.ShareCmd
@@ -377,54 +375,6 @@ func (s *Service) removeDevice(ctx context.Context, name string, lost bool, by m
 	return result, err
 }
 
-// addersOfWorking returns the devices whose loss would suspend something that works now, if reporter reported that loss.
-// They are those through which a working device or link was added or resumed, directly or through other devices.
-func (s *Service) addersOfWorking(all []meta.Share, reporter command.ShareID) map[command.ShareID]bool {
-	addedBy := make(map[command.ShareID]command.ShareID)
-	for _, share := range all {
-		addedBy[share.ID] = share.AddedBy
-	}
-	adders := make(map[command.ShareID]bool)
-	addWithAncestors := func(device command.ShareID) {
-		for device != (command.ShareID{}) && device != reporter && !adders[device] {
-			adders[device] = true
-			device = addedBy[device]
-		}
-	}
-	now := s.opts.Quorum.LeaderTime()
-	for _, share := range all {
-		state := share.State(now)
-		works := state == meta.ShareActive || state == meta.ShareInvited
-		if works && share.ID != reporter {
-			addWithAncestors(share.AddedBy)
-			addWithAncestors(share.ResumedBy)
-		}
-	}
-	return adders
-}
-
-// removedDevices returns api.Devices.Removed. by is as in removeDevice.
-func (s *Service) removedDevices(by meta.Share) ([]api.Device, error) {
-	all, err := s.all()
-	if err != nil {
-		return nil, err
-	}
-	adders := s.addersOfWorking(all, by.ID)
-	byName := make(map[string]api.Device) // The report of a loss covers every device that has had the name.
-	for _, share := range all {
-		isVisible := !by.IsPersonal() || share.Person == by.Person
-		if !isVisible || !share.Revoked || !adders[share.ID] {
-			continue
-		}
-		about := s.describe("", share)
-		byName[share.Name] = api.Device{
-			Name: about.Name, Label: about.Label, State: about.State, Person: about.Person,
-			Folders: []api.DeviceFolder{}, Created: about.Created, CreatedBy: about.CreatedBy, AddedBy: about.Device,
-		}
-	}
-	return slices.SortedFunc(maps.Values(byName), func(a, b api.Device) int { return strings.Compare(a.Name, b.Name) }), nil
-}
-
 // all returns the records of all shares, including revoked ones.
 func (s *Service) all() ([]meta.Share, error) {
 	v := s.opts.Machine.View()
@@ -434,90 +384,6 @@ func (s *Service) all() ([]meta.Share, error) {
 
 // Devices handles api.OpDevices. It needs no quorum.
 func (s *Service) Devices(context.Context, api.DevicesRequest) (api.Devices, error) {
-	return s.devicesFor(meta.Share{})
+	return deviceList{s}.devicesFor(meta.Share{})
 }
 
-// devicesFor lists the devices of by's person, or all devices if by is zero.
-func (s *Service) devicesFor(by meta.Share) (api.Devices, error) {
-	out := api.Devices{Devices: []api.Device{}}
-	devices, err := s.devices()
-	if err != nil {
-		return out, err
-	}
-	for _, d := range devices {
-		if !by.IsPersonal() || d.share.Person == by.Person {
-			d.Current = d.id == by.ID
-			out.Devices = append(out.Devices, d.Device)
-		}
-	}
-	out.Removed, err = s.removedDevices(by)
-	return out, err
-}
-
-type device struct {
-	api.Device
-	id command.ShareID
-	// share is the record of a person's device, or one of the shares of any other.
-	share meta.Share
-}
-
-// revocation returns the command that revokes d.
-func (d device) revocation() command.ShareCmd {
-	if d.share.IsPersonal() {
-		return command.ShareCmd{Op: command.ShareRevoke, ID: d.id}
-	}
-	return command.ShareCmd{Op: command.DeviceRevoke, ID: d.id}
-}
-
-// deviceCalled returns the device with the given plain name, unless it is revoked.
-func (s *Service) deviceCalled(name string) (device, bool, error) {
-	devices, err := s.devices()
-	for _, d := range devices {
-		if d.Name == name {
-			return d, true, nil
-		}
-	}
-	return device{}, false, err
-}
-
-// devices returns the devices that are not revoked, sorted by name.
-func (s *Service) devices() ([]device, error) {
-	shares, err := s.current()
-	links := make(map[command.ShareID]int)
-	records := make(map[command.ShareID][]cluster.NamedShare) // by device
-	folders := make(map[command.ShareID][]api.DeviceFolder)   // by person, or by device if it has none
-	for _, share := range shares {
-		folder := api.DeviceFolder{Name: share.FolderName, Write: share.Write}
-		switch {
-		case share.Kind == command.ShareLink:
-			links[cmp.Or(share.AddedBy, share.Maker)]++
-		case share.Kind == command.ShareDevice:
-			records[share.Device] = append(records[share.Device], share)
-			folders[share.Device] = append(folders[share.Device], folder)
-		case share.Kind.IsCredential():
-			records[share.ID] = append(records[share.ID], share)
-		case share.IsPerson():
-			folders[share.Person] = slices.Insert(folders[share.Person], 0, folder)
-		case share.Kind == command.SharePerson:
-			folders[share.Person] = append(folders[share.Person], folder)
-		}
-	}
-	var out []device
-	for deviceID, own := range records {
-		first := s.describe(own[0].FolderName, own[0].Share)
-		d := api.Device{
-			Name: first.Name, Label: first.Label, State: first.State, PairBy: first.AcceptBy,
-			Created: first.Created, CreatedBy: first.CreatedBy, Person: first.Person, AddedBy: first.Device,
-			App: own[0].Kind == command.ShareApp, Folders: folders[cmp.Or(own[0].Person, deviceID)],
-		}
-		for _, share := range own {
-			d.Links += links[share.ID]
-			if last, _ := s.opts.Host.LastContact(share.ID); last.After(d.LastContact) {
-				d.LastContact = last
-			}
-		}
-		out = append(out, device{Device: d, id: deviceID, share: own[0].Share})
-	}
-	slices.SortFunc(out, func(a, b device) int { return strings.Compare(a.Name, b.Name) })
-	return out, err
-}

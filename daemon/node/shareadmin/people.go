@@ -474,7 +474,7 @@ func (p People) describeAll() (map[command.ShareID]*api.Person, error) {
 			person.Links++
 		}
 	}
-	devices, err := p.shares.devices()
+	devices, err := deviceList{p.shares}.devices()
 	for _, d := range devices {
 		if person := people[d.share.Person]; person != nil {
 			person.Devices = append(person.Devices, d.Device)

@@ -50,7 +50,7 @@ func (s *Service) ChangeOwn(ctx context.Context, by meta.Share, cmd command.Shar
 }
 
 // OwnDevices lists the devices of by's person.
-func (s *Service) OwnDevices(by meta.Share) (api.Devices, error) { return s.devicesFor(by) }
+func (s *Service) OwnDevices(by meta.Share) (api.Devices, error) { return deviceList{s}.devicesFor(by) }
 
 // AddOwnDevice adds a device to by's person. It reads only the name and the kind from r.
 func (s *Service) AddOwnDevice(ctx context.Context, by meta.Share, r api.DeviceAddRequest) (api.Pairing, error) {
