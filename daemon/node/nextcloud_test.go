@@ -193,6 +193,7 @@ func TestChunkedUpload(t *testing.T) {
 	app.ask(201, "PUT", upload+"000002", "unanswered", destination)
 	app.ask(201, "PUT", upload+"000002", "second ", destination)
 	app.ask(409, "PUT", upload+"000001", "late", destination)
+	app.ask(409, "PUT", upload+"000004", "early", destination)
 
 	// After an interruption, the app begins again, and adds up what has arrived.
 	app.ask(201, "MKCOL", upload, "", destination)
@@ -218,7 +219,10 @@ func TestChunkedUpload(t *testing.T) {
 		app.ask(status, "MOVE", upload+".file", "", append(headers, destination)...)
 	}
 	const condition = "If: <" + filesRoot + "docs/film.mp4> ([%s])"
+	app.ask(201, "MKCOL", upload, "")
+	app.ask(400, "MOVE", upload+".file", "", destination)
 	replace(400, "OC-Total-Length: 4")
+	replace(412, "Overwrite: F")
 	replace(412, fmt.Sprintf(condition, `"older"`))
 	app.wantContent("docs/film.mp4", "first second third")
 	replace(204, fmt.Sprintf(condition, saved.header.Get("ETag")), "OC-Total-Length: 3")
@@ -240,10 +244,34 @@ func TestChunksCountAgainstAPersonsLimit(t *testing.T) {
 	// Claiming that the file goes to a folder without a limit gets it no further than to the end.
 	app.ask(201, "PUT", uploadsRoot+"b/1", "12345678901", "Destination: "+filesRoot+"docs/film")
 	app.ask(507, "MOVE", uploadsRoot+"b/.file", "", toOwn)
+	app.ask(204, "DELETE", uploadsRoot+"b", "")
 	app.ask(201, "MOVE", uploadsRoot+"a/.file", "", toOwn)
 	if got := app.properties(filesRoot)["."]; got["quota-used-bytes"] != "6" || got["quota-available-bytes"] != "4" {
 		t.Errorf("the root has %v", got)
 	}
+
+	// Replacing the file makes room. What a refused chunk has replaced must not stay on the disk uncounted.
+	app.ask(201, "MKCOL", uploadsRoot+"c", "", toOwn)
+	app.ask(201, "PUT", uploadsRoot+"c/1", "1234567", toOwn)
+	app.ask(507, "PUT", uploadsRoot+"c/1", "12345678901", toOwn)
+	for share, usage := range f.shares.Uploads().Usage() {
+		t.Errorf("the share %s still has %+v", share, usage)
+	}
+}
+
+func TestDirectoryThatTakesAnothersPathHasAnotherETag(t *testing.T) {
+	f := newAppFixture(t)
+	app := f.addApp("samira", "pc")
+	for _, dir := range []string{"site", "site/img", "draft", "draft/img"} {
+		app.want(201, "MKCOL", dir, "")
+	}
+	app.want(201, "PUT", "draft/img/new", "x")
+	before := app.properties(filesRoot + "site/")["img"]["getetag"]
+	app.wantTransfer(201, "MOVE", "site", "old")
+	app.wantTransfer(201, "MOVE", "draft", "site")
+	after := app.properties(filesRoot + "site/")["img"]["getetag"]
+	app.want(412, "DELETE", "site/img", "", "If-Match: "+before)
+	app.want(204, "DELETE", "site/img", "", "If-Match: "+after)
 }
 
 func TestETagOfTheRootCoversTheMounts(t *testing.T) {

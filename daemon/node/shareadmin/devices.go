@@ -386,4 +386,3 @@ func (s *Service) all() ([]meta.Share, error) {
 func (s *Service) Devices(context.Context, api.DevicesRequest) (api.Devices, error) {
 	return deviceList{s}.devicesFor(meta.Share{})
 }
-

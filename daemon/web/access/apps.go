@@ -60,7 +60,8 @@ func (a *Access) versionOf(dir api.DriveEntry) (string, error) {
 		return "", err
 	}
 	mark, err := a.shares.catalog.Mark(a.share.Folder, i)
-	return rights + string(mark[:]), err
+	// Directories can have equal marks, and one can take the path of another.
+	return rights + dir.ID + string(mark[:]), err
 }
 
 // Size returns the total size, in bytes, of the files below a directory. That of the root leaves out the mounts. It is
@@ -226,7 +227,7 @@ func (n *Namespace) Upload(name string) resumable.Chunked {
 // goes. The person's limit then holds only if the file can go nowhere but into their own folder.
 func (n *Namespace) UploadQuota(p id.Path) (resumable.Quota, error) {
 	if p != "" {
-		return n.resolve(p).access.Quota()
+		return n.quotaFor(p)
 	}
 	for _, mount := range n.mounts {
 		if mount.share.Write && !mount.share.Suspended {
@@ -234,6 +235,20 @@ func (n *Namespace) UploadQuota(p id.Path) (resumable.Quota, error) {
 		}
 	}
 	return n.root.Quota()
+}
+
+// quotaFor adds the room that replacing the file at p makes.
+func (n *Namespace) quotaFor(p id.Path) (resumable.Quota, error) {
+	at := n.resolve(p)
+	quota, err := at.access.Quota()
+	if err != nil || !quota.IsLimited {
+		return quota, err
+	}
+	err = at.access.look(func(s *sight) error {
+		quota.Room = s.roomFor(at.path)
+		return nil
+	})
+	return quota, err
 }
 
 // UserOfApp returns the user name that belongs to an app's password. It fails with ErrDenied unless that app is active.

@@ -66,16 +66,14 @@ func (c *call) runUpload() error {
 	return err
 }
 
-// uploadQuota goes by the Destination that newer apps send with each request of an upload. Some do not escape it, so
-// only its first name is read, which decides the folder.
+// uploadQuota goes by the Destination that newer apps send with each request of an upload. Some do not escape it.
 func (c *call) uploadQuota() (resumable.Quota, error) {
 	_, inFiles, _ := strings.Cut(c.r.Header.Get("Destination"), "/remote.php/dav/files/")
 	_, path, _ := strings.Cut(inFiles, "/")
-	first, _, _ := strings.Cut(path, "/")
-	if unescaped, err := url.PathUnescape(first); err == nil {
-		first = unescaped
+	if unescaped, err := url.PathUnescape(path); err == nil {
+		path = unescaped
 	}
-	return c.files.UploadQuota(id.Path(first))
+	return c.files.UploadQuota(id.Path(path))
 }
 
 func (c *call) beginUpload(upload resumable.Chunked) error {
@@ -94,12 +92,8 @@ func (c *call) putChunk(chunks resumable.Chunked, name string) error {
 	if c.r.ContentLength < 0 {
 		return errNeedsLength
 	}
-	quota, err := c.uploadQuota()
-	if err != nil {
-		return err
-	}
 	body := &upload{body: c.r.Body, atEnd: func() error { return nil }}
-	if err := chunks.Append(resumable.Chunk{Name: name, Size: c.r.ContentLength}, body, quota); err != nil {
+	if err := chunks.Append(resumable.Chunk{Name: name, Size: c.r.ContentLength}, body, c.uploadQuota); err != nil {
 		return err
 	}
 	c.w.WriteHeader(http.StatusCreated)
@@ -129,12 +123,16 @@ func (c *call) finishUpload(upload resumable.Chunked) error {
 	}
 	err = upload.Finish(func(ctx context.Context, data *resumable.Data, size int64) error {
 		announced := c.r.Header.Get("OC-Total-Length")
-		if announced != "" && announced != strconv.FormatInt(size, 10) {
+		isAsAnnounced := announced == "" || announced == strconv.FormatInt(size, 10)
+		if size == 0 || !isAsAnnounced { // No app sends an empty file in chunks, so they have been lost.
 			return errIncomplete
 		}
 		put := *c
-		put.r = c.r.WithContext(ctx)
+		put.r = c.r.Clone(ctx)
 		put.r.Method = http.MethodPut
+		if strings.EqualFold(c.r.Header.Get("Overwrite"), "F") {
+			put.r.Header.Set("If-None-Match", "*")
+		}
 		put.path = destination
 		if err := c.files.CheckActive(destination); err != nil {
 			return err

@@ -15,7 +15,7 @@ const maxConditions = 64
 // checkConditions returns an error unless the request's conditions hold for target, which is what its
 // path has, and it has the token of every lock on the paths that it changes.
 func (c *call) checkConditions(target *api.DriveEntry, changed ...id.Path) error {
-	if !matchesHeaders(c.r.Header, target) {
+	if !c.matchesHeaders(target) {
 		return errPrecondition
 	}
 	lists, err := parseIf(c.r.Header.Get("If"))
@@ -45,19 +45,20 @@ func (c *call) checkMatchAgain() error {
 	if err != nil {
 		return err
 	}
-	if !matchesHeaders(c.r.Header, target) {
+	if !c.matchesHeaders(target) {
 		return errPrecondition
 	}
 	return nil
 }
 
 // matchesHeaders evaluates the conditions of plain HTTP. target is nil if there is none.
-func matchesHeaders(h http.Header, target *api.DriveEntry) bool {
-	if tags := h.Values("If-None-Match"); hasTag(strings.ReplaceAll(strings.Join(tags, ","), "W/", ""), target) {
+func (c *call) matchesHeaders(target *api.DriveEntry) bool {
+	h := c.r.Header
+	if tags := h.Values("If-None-Match"); c.hasTag(strings.ReplaceAll(strings.Join(tags, ","), "W/", ""), c.path, target) {
 		return false
 	}
 	if tags := h.Values("If-Match"); len(tags) > 0 {
-		return hasTag(strings.Join(tags, ","), target)
+		return c.hasTag(strings.Join(tags, ","), c.path, target)
 	}
 	since, err := http.ParseTime(h.Get("If-Unmodified-Since"))
 	if err != nil || target == nil {
@@ -66,14 +67,17 @@ func matchesHeaders(h http.Header, target *api.DriveEntry) bool {
 	return target.ModTime.Unix() <= since.Unix()
 }
 
-// hasTag reports whether a comma-separated list of entity tags includes that of target.
-func hasTag(list string, target *api.DriveEntry) bool {
-	if target == nil {
+// hasTag reports whether a comma-separated list of entity tags includes that of target, which is at path.
+func (c *call) hasTag(list string, path id.Path, target *api.DriveEntry) bool {
+	if target == nil || list == "" {
 		return false
 	}
+	own, err := c.etagOf(path, *target)
+	hasOwn := err == nil
 	for tag := range strings.SplitSeq(list, ",") {
 		tag = strings.TrimSpace(tag)
-		if tag == "*" || tag == etag(*target) {
+		isOwn := hasOwn && tag == own
+		if isOwn || tag == "*" {
 			return true
 		}
 	}
@@ -168,7 +172,7 @@ func (c *call) holds(list ifList) (bool, error) {
 		return false, err
 	}
 	for _, term := range list.terms {
-		matches := hasTag(term.etag, target) || c.locks.covers(time.Now(), term.token, path)
+		matches := c.hasTag(term.etag, path, target) || c.locks.covers(time.Now(), term.token, path)
 		if matches == term.not {
 			return false, nil
 		}

@@ -54,7 +54,9 @@ func parseQuery(body []byte) (query, error) {
 		if len(element.XMLName.Space)+len(element.XMLName.Local) > maxNameBytes {
 			return query{}, errBadBody
 		}
-		q.names = append(q.names, element.XMLName)
+		if !slices.Contains(q.names, element.XMLName) { // Each repetition would be computed again.
+			q.names = append(q.names, element.XMLName)
+		}
 	}
 	if q.all {
 		for _, name := range liveProperties {

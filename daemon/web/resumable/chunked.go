@@ -1,7 +1,6 @@
 package resumable
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -9,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/home/spool"
@@ -24,7 +24,7 @@ const (
 var (
 	errNoUpload   = refuse(http.StatusNotFound, "There is no such upload. It may have expired.")
 	errBadChunk   = refuse(http.StatusBadRequest, "This chunk has an invalid name or length, or there are too many.")
-	errOutOfOrder = refuse(http.StatusConflict, "Send the chunks of a file one at a time, in the order of their names.")
+	errOutOfOrder = refuse(http.StatusConflict, "Send the chunks of a file one at a time, in order, and leave none out.")
 )
 
 // Chunk is a part of a Chunked upload.
@@ -34,7 +34,7 @@ type Chunk struct {
 }
 
 // Chunked is an upload that arrives in named chunks, as Nextcloud's apps send it. Unlike with tus, the client need not
-// say how long the file is, or where it goes, until the end. The chunks must arrive in the order of their names, so
+// say how long the file is, or where it goes, until the end. The chunks must arrive in order, so
 // that they form one file on the disk.
 //
 // It shares the limits and the lifetime of all other uploads in its Store. Its methods fail with a *Refusal, with
@@ -99,8 +99,8 @@ func (c Chunked) Discard() error {
 }
 
 // Append adds a chunk, whose content is read from body. It replaces the last chunk if that has the same name, because
-// the client may have missed the answer. If it fails, nothing of the chunk is kept.
-func (c Chunked) Append(chunk Chunk, body io.Reader, quota Quota) error {
+// the client may have missed the answer. If it fails, nothing of the chunk is kept. quota is as in Destination.
+func (c Chunked) Append(chunk Chunk, body io.Reader, quota func() (Quota, error)) error {
 	return c.use(func(u *upload, r record) error {
 		kept, err := chunksBefore(r.Chunks, chunk)
 		if err != nil {
@@ -111,36 +111,42 @@ func (c Chunked) Append(chunk Chunk, body io.Reader, quota Quota) error {
 				return err
 			}
 		}
-		if err := c.reserve(u, sizeOf(kept)+chunk.Size, quota); err != nil {
-			return err
-		}
-		if err := c.write(sizeOf(kept), chunk.Size, body); err != nil {
+		end := sizeOf(kept) + chunk.Size
+		if err := c.write(sizeOf(kept), end, body, func() error { return c.reserve(u, end, quota) }); err != nil {
 			return errors.Join(err, c.keep(u, kept))
 		}
 		return c.keep(u, slices.Concat(kept, []Chunk{chunk}))
 	})
 }
 
-// chunksBefore returns those of chunks that next is to follow.
+// chunksBefore returns those of chunks that next is to follow. It fails if that would leave a gap. Some clients never say
+// how long the file is, so a missing chunk would not be noticed later.
 func chunksBefore(chunks []Chunk, next Chunk) ([]Chunk, error) {
-	isNumber := next.Name != "" && strings.Trim(next.Name, "0123456789-") == ""
+	number, isValid := next.number()
 	fits := next.Size >= 0 && next.Size <= maxSize-sizeOf(chunks) && len(chunks) < maxChunks
-	if !isNumber || len(next.Name) > maxChunkName || !fits {
+	if !isValid || !fits {
 		return nil, errBadChunk
 	}
-	if len(chunks) == 0 {
-		return nil, nil
+	var last int64
+	if len(chunks) > 0 {
+		if chunks[len(chunks)-1].Name == next.Name {
+			return chunks[:len(chunks)-1], nil
+		}
+		last, _ = chunks[len(chunks)-1].number()
 	}
-	last := chunks[len(chunks)-1]
-	// A shorter number is a smaller one, if the client does not pad them with zeros.
-	order := cmp.Or(cmp.Compare(len(next.Name), len(last.Name)), strings.Compare(next.Name, last.Name))
-	switch {
-	case order < 0:
+	// Clients count their chunks from 0 or 1, or name each after its offset in the file.
+	if number != last+1 && number != sizeOf(chunks) {
 		return nil, errOutOfOrder
-	case order == 0:
-		return chunks[:len(chunks)-1], nil
 	}
 	return chunks, nil
+}
+
+// number reads a name of the form NUMBER or NUMBER-END.
+func (c Chunk) number() (number int64, isValid bool) {
+	first, _, _ := strings.Cut(c.Name, "-")
+	number, err := strconv.ParseInt(first, 10, 64)
+	hasOnlyDigits := strings.Trim(c.Name, "0123456789-") == ""
+	return number, err == nil && hasOnlyDigits && len(c.Name) <= maxChunkName
 }
 
 func sizeOf(chunks []Chunk) (size int64) {
@@ -151,7 +157,11 @@ func sizeOf(chunks []Chunk) (size int64) {
 }
 
 // reserve counts the upload against a quota, with the size that it is about to have.
-func (c Chunked) reserve(u *upload, size int64, quota Quota) error {
+func (c Chunked) reserve(u *upload, size int64, currentQuota func() (Quota, error)) error {
+	quota, err := currentQuota()
+	if err != nil {
+		return err
+	}
 	c.store.mu.Lock()
 	defer c.store.mu.Unlock()
 	others := c.store.unfinishedLocked(quota.Share)
@@ -166,25 +176,37 @@ func (c Chunked) reserve(u *upload, size int64, quota Quota) error {
 	return nil
 }
 
-func (c Chunked) write(offset, size int64, body io.Reader) error {
+// write fills the upload's data from offset to end, for as long as checkRights agrees.
+func (c Chunked) write(offset, end int64, body io.Reader, checkRights func() error) error {
 	data, err := c.store.dir.Resume(c.id, offset)
 	if err != nil {
 		return err
 	}
 	defer data.Close()
-	if _, err := io.CopyN(data, body, size); err != nil {
-		return err
+	for data.Size() < end {
+		if err := checkRights(); err != nil {
+			return err
+		}
+		if _, err := io.CopyN(data, body, min(checkBytes, end-data.Size())); err != nil {
+			return err
+		}
 	}
 	return data.Sync()
 }
 
-// keep records that the upload consists of the given chunks.
+// keep records that the upload consists of the given chunks. It cuts off any further data, which no quota would count.
 func (c Chunked) keep(u *upload, chunks []Chunk) error {
-	return c.store.update(u, func(r *record) {
+	size := sizeOf(chunks)
+	recordErr := c.store.update(u, func(r *record) {
 		r.Chunks = chunks
-		r.Size = sizeOf(chunks)
-		r.Offset = r.Size
+		r.Size = size
+		r.Offset = size
 	})
+	data, err := c.store.dir.Resume(c.id, size)
+	if err == nil {
+		data.Close()
+	}
+	return errors.Join(recordErr, err)
 }
 
 // Finish calls save with the whole content, and deletes the upload if that works. A save may take longer than a client
