@@ -193,7 +193,6 @@ func TestChunkedUpload(t *testing.T) {
 	app.ask(201, "PUT", upload+"000002", "unanswered", destination)
 	app.ask(201, "PUT", upload+"000002", "second ", destination)
 	app.ask(409, "PUT", upload+"000001", "late", destination)
-	app.ask(409, "PUT", upload+"000004", "early", destination)
 
 	// After an interruption, the app begins again, and adds up what has arrived.
 	app.ask(201, "MKCOL", upload, "", destination)
@@ -220,6 +219,12 @@ func TestChunkedUpload(t *testing.T) {
 	}
 	const condition = "If: <" + filesRoot + "docs/film.mp4> ([%s])"
 	app.ask(201, "MKCOL", upload, "")
+	app.ask(400, "MOVE", upload+".file", "", destination)
+	app.ask(201, "MKCOL", upload, "")
+	app.ask(400, "PUT", upload+"1", "")
+	app.ask(201, "PUT", upload+"1", "start")
+	app.ask(409, "PUT", upload+"3", "end")
+	app.ask(201, "PUT", upload+"2", "middle")
 	app.ask(400, "MOVE", upload+".file", "", destination)
 	replace(400, "OC-Total-Length: 4")
 	replace(412, "Overwrite: F")

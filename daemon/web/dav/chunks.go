@@ -57,6 +57,11 @@ func (c *call) runUpload() error {
 	default:
 		err = errMethod
 	}
+	return fromUploads(err)
+}
+
+// fromUploads translates the failures of package resumable. It returns other errors unchanged.
+func fromUploads(err error) error {
 	if refused, ok := errors.AsType[*resumable.Refusal](err); ok {
 		return &refusal{refused.Status, refused.Message}
 	}
@@ -123,8 +128,7 @@ func (c *call) finishUpload(upload resumable.Chunked) error {
 	}
 	err = upload.Finish(func(ctx context.Context, data *resumable.Data, size int64) error {
 		announced := c.r.Header.Get("OC-Total-Length")
-		isAsAnnounced := announced == "" || announced == strconv.FormatInt(size, 10)
-		if size == 0 || !isAsAnnounced { // No app sends an empty file in chunks, so they have been lost.
+		if announced != "" && announced != strconv.FormatInt(size, 10) {
 			return errIncomplete
 		}
 		put := *c
@@ -139,7 +143,7 @@ func (c *call) finishUpload(upload resumable.Chunked) error {
 		}
 		return put.write(func(target *api.DriveEntry) error { return put.save(target, data, size) })
 	})
-	if status, _ := describe(c.files.Explain(err)); err != nil && status < http.StatusInternalServerError {
+	if status, _ := describe(c.files.Explain(fromUploads(err))); err != nil && status < http.StatusInternalServerError {
 		_ = upload.Discard() // It may not exist.
 	}
 	return err

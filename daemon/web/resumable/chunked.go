@@ -22,9 +22,10 @@ const (
 )
 
 var (
-	errNoUpload   = refuse(http.StatusNotFound, "There is no such upload. It may have expired.")
-	errBadChunk   = refuse(http.StatusBadRequest, "This chunk has an invalid name or length, or there are too many.")
-	errOutOfOrder = refuse(http.StatusConflict, "Send the chunks of a file one at a time, in order, and leave none out.")
+	errNoUpload     = refuse(http.StatusNotFound, "There is no such upload. It may have expired.")
+	errBadChunk     = refuse(http.StatusBadRequest, "This chunk has an invalid name or length, or there are too many.")
+	errMissingChunk = refuse(http.StatusBadRequest, "A chunk of the file has not arrived.")
+	errOutOfOrder   = refuse(http.StatusConflict, "Send the chunks of a file one at a time, in order, and leave none out.")
 )
 
 // Chunk is a part of a Chunked upload.
@@ -102,6 +103,7 @@ func (c Chunked) Discard() error {
 // the client may have missed the answer. If it fails, nothing of the chunk is kept. quota is as in Destination.
 func (c Chunked) Append(chunk Chunk, body io.Reader, quota func() (Quota, error)) error {
 	return c.use(func(u *upload, r record) error {
+		c.noteOffered(u, chunk)
 		kept, err := chunksBefore(r.Chunks, chunk)
 		if err != nil {
 			return err
@@ -119,11 +121,28 @@ func (c Chunked) Append(chunk Chunk, body io.Reader, quota func() (Quota, error)
 	})
 }
 
+func (c Chunked) noteOffered(u *upload, chunk Chunk) {
+	c.store.mu.Lock()
+	defer c.store.mu.Unlock()
+	if number, isValid := chunk.number(); isValid {
+		u.record.Offered = max(u.record.Offered, number)
+	}
+}
+
+// hasAllChunks reports whether the upload has every chunk that its client has tried to send, and at least one.
+func (r record) hasAllChunks() bool {
+	if len(r.Chunks) == 0 {
+		return false
+	}
+	last, _ := r.Chunks[len(r.Chunks)-1].number()
+	return last >= r.Offered
+}
+
 // chunksBefore returns those of chunks that next is to follow. It fails if that would leave a gap. Some clients never say
 // how long the file is, so a missing chunk would not be noticed later.
 func chunksBefore(chunks []Chunk, next Chunk) ([]Chunk, error) {
 	number, isValid := next.number()
-	fits := next.Size >= 0 && next.Size <= maxSize-sizeOf(chunks) && len(chunks) < maxChunks
+	fits := next.Size > 0 && next.Size <= maxSize-sizeOf(chunks) && len(chunks) < maxChunks
 	if !isValid || !fits {
 		return nil, errBadChunk
 	}
@@ -213,6 +232,9 @@ func (c Chunked) keep(u *upload, chunks []Chunk) error {
 // or a proxy waits, so its context ends only with the Store.
 func (c Chunked) Finish(save func(ctx context.Context, data *Data, size int64) error) error {
 	return c.use(func(u *upload, r record) error {
+		if !r.hasAllChunks() {
+			return errMissingChunk
+		}
 		data, err := c.store.dir.Resume(c.id, r.Offset)
 		if err != nil {
 			return err

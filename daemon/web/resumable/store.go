@@ -48,6 +48,8 @@ type record struct {
 	// IsChunked is set for a Chunked upload. Its Size is that of its Chunks, and of the one that is arriving.
 	IsChunked bool    `json:"chunked,omitempty"`
 	Chunks    []Chunk `json:"chunks,omitempty"`
+	// Offered is the highest number of a chunk that the client has tried to send.
+	Offered int64 `json:"offered,omitempty"`
 }
 
 type upload struct {
