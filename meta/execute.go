@@ -28,6 +28,9 @@ func (a *applier) execute(e logEntry, c command.Command, lane *rowLane) (Outcome
 			return Outcome{}, err
 		}
 		result, err := a.revisions.commitCmd(e, c)
+		if err == nil && c.Renew && result.Kind != Refused {
+			err = a.shares.renewFingerprints(e)
+		}
 		return result.Outcome, err
 	case command.RollbackCmd:
 		return a.revisions.rollbackCmd(e, c)

@@ -6,12 +6,13 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // DataFingerprint returns a string of hex digits that changes whenever history may have lost files that the person's
-// apps have: in a recovery, in SkipTo, and with command.PersonRenew. An app that sees a new value uploads the files
-// that the server lacks, where it would otherwise take them for deleted. It also brings back files that really were
-// deleted since it last synced, so nothing else changes the value.
+// apps have: in a recovery, in SkipTo, and with command.PersonRenew or command.CommitCmd.Renew. An app that sees a new
+// value uploads the files that the server lacks, where it would otherwise take them for deleted. It also brings back
+// files that really were deleted since it last synced, so nothing else changes the value.
 //
 // s must be the share of a person's own folder; see IsPerson.
 func (s Share) DataFingerprint() string {
@@ -32,6 +33,40 @@ func (v ShareView) DataFingerprints() (map[command.ShareID]string, error) {
 		}
 	}
 	return fingerprints, nil
+}
+
+// OfApps returns the shares through which people's apps sync, by folder. It includes suspended ones.
+func (v ShareView) OfApps() (map[id.Folder][]Share, error) {
+	all, err := v.All()
+	if err != nil {
+		return nil, err
+	}
+	hasApp := make(map[command.ShareID]bool)
+	for _, s := range all {
+		if s.Kind == command.ShareApp && !s.Revoked {
+			hasApp[s.Person] = true
+		}
+	}
+	byFolder := make(map[id.Folder][]Share)
+	for _, s := range all {
+		if s.Kind == command.SharePerson && !s.Revoked && hasApp[s.Person] {
+			byFolder[s.Folder] = append(byFolder[s.Folder], s)
+		}
+	}
+	return byFolder, nil
+}
+
+// RemoveForApps returns the commands that take files out of a folder so that people's apps send them again. Each
+// command is refused if one of its files has changed since. newID names the new versions.
+func RemoveForApps(f id.Folder, files []entry.Version, newID func() [16]byte) []command.CommitCmd {
+	var changes []entry.Change
+	for _, x := range files {
+		changes = append(changes, entry.Change{ID: x.ID, Version: newID(), Base: x.Version, Old: x.Entry})
+	}
+	empty := command.CommitCmd{
+		Folder: f, Origin: command.OriginTransaction, Message: "removed lost files, so that apps send them again", Renew: true,
+	}
+	return splitCommit(empty, changes)
 }
 
 // renewFingerprint gives s a new DataFingerprint if it is a person. The value comes from all of e, including its

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 func TestDataFingerprintIsRenewedWhenHistoryMayLackFiles(t *testing.T) {
@@ -61,4 +62,38 @@ func TestDataFingerprintOutlastsOtherChanges(t *testing.T) {
 	w.must(w.resume(sam, Share{}))
 	w.lose(phone, Share{})
 	w.equal("fingerprint", w.share(sam.ID).DataFingerprint(), want)
+}
+
+func TestRemovalForAppsRenewsInTheSameEntry(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	sam := w.addPerson("sam")
+	shared := w.grant(sam)
+	phone := w.addBrowser(nodeB, sam, "phone", Share{})
+	w.must(w.save(through(shared, phone), put("f", command.Base{}, file("one"))))
+	v := w.m.View()
+	defer v.Close()
+	tree := v.In(shared.Folder).Entries()
+	f, _ := tree.Child(entry.Location{Parent: entry.Root, Name: "f"})
+	remove := func(version byte) Outcome {
+		newID := func() [16]byte { return [16]byte{0xff, version} }
+		return w.do(nodeA, RemoveForApps(shared.Folder, []entry.Version{tree.Head(f)}, newID)[0])
+	}
+
+	before := w.share(sam.ID).DataFingerprint()
+	w.must(remove(1))
+	after := w.share(sam.ID).DataFingerprint()
+	if after == before {
+		t.Error("the file was removed under the old fingerprint")
+	}
+
+	w.must(w.save(through(shared, phone), put("f", command.Base{}, file("two"))))
+	remove(2)
+	later := w.m.View()
+	defer later.Close()
+	totals, err := later.In(shared.Folder).Totals()
+	w.ok(err)
+	if totals.Files != 1 {
+		t.Error("an outdated removal took the file that was sent again")
+	}
 }

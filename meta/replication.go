@@ -7,6 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
 // OptionCopies is the folder option that sets the minimum number of keepers: CopiesAuto, or 1 to MaxCopies.
@@ -168,6 +169,11 @@ func (r Replication) CanResign(n id.Node) bool {
 type Content struct {
 	Position
 	entry.Content
+}
+
+// IsCurrentIn reports whether c is the newest version of a file that exists at the head of tree.
+func (c Content) IsCurrentIn(tree *history.Tree) bool {
+	return tree.Revision(c.ID) == c.Revision && tree.Head(c.ID).IsLive()
 }
 
 // Contents calls fn, in order of position, for each retained version of a non-empty file that was

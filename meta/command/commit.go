@@ -84,6 +84,9 @@ type CommitCmd struct {
 	Undoes id.Revision
 	// KeepLastEdit is described at rules.Commit. Commits from before rules version 16 lack it.
 	KeepLastEdit bool
+	// Renew makes an accepted commit also do what PersonRenew does. Because both happen in one log entry, no machine
+	// ever shows the commit's deletions under a data fingerprint that an app has seen. The commit must not be Portable.
+	Renew bool
 	// Portable lets any member propose the commit. The state machine records its ID for good, unless it
 	// refuses it, and a repeat is Unchanged. It must not be set on a transaction.
 	Portable bool
@@ -134,6 +137,7 @@ type wireCommit struct {
 	Undoes  uint64 `codec:"u,omitempty"`
 
 	KeepLastEdit bool `codec:"k,omitempty"`
+	Renew        bool `codec:"r,omitempty"`
 
 	Portable   bool   `codec:"p,omitempty"`
 	Author     []byte `codec:"w,omitempty"`
@@ -146,7 +150,7 @@ func toWireCommit(c CommitCmd) *wireCommit {
 		Folder: wire.PutFixed(c.Folder), Origin: uint8(c.Origin), Message: wire.BytesOrNil(c.Message),
 		Changes: encodeChanges(c.Changes), Acked: uint64(c.Acked), Undoes: uint64(c.Undoes),
 		KeepLastEdit: c.KeepLastEdit, Portable: c.Portable, Author: wire.PutFixed(c.Author), Signature: c.Signature,
-		AuthorName: c.AuthorName,
+		AuthorName: c.AuthorName, Renew: c.Renew,
 	}
 }
 
@@ -154,6 +158,7 @@ func fromWireCommit(w *wireCommit) (c CommitCmd, err error) {
 	c = CommitCmd{Origin: Origin(w.Origin), Message: string(w.Message), Acked: id.Sequence(w.Acked)}
 	c.Undoes = id.Revision(w.Undoes)
 	c.KeepLastEdit = w.KeepLastEdit
+	c.Renew = w.Renew
 	c.Portable = w.Portable
 	c.Signature = wire.BytesOrNil(string(w.Signature))
 	c.AuthorName = w.AuthorName

@@ -28,6 +28,7 @@ var additions = []addition{
 	{level.Witness, checksPaths},
 	{level.Witness, doubtsIdentity},
 	{level.People, concernsPerson},
+	{level.People, renewsFingerprints},
 }
 
 func setsServer(c Command) bool {
@@ -129,6 +130,11 @@ func concernsPerson(c Command) bool {
 	namesOther := share.Person != ShareID{} || share.By != ShareID{}
 	setsLimit := share.Limit != 0 || share.Set&SetLimit != 0
 	return hasNewKind || namesOther || setsLimit || share.Mount != "" || share.Lost
+}
+
+func renewsFingerprints(c Command) bool {
+	commit, ok := c.(CommitCmd)
+	return ok && commit.Renew
 }
 
 // Requires returns the lowest level at which c may be queued or sent.
