@@ -56,9 +56,10 @@ that was removed.
 All shares are suspended, because this machine may have missed a revocation.
 Resume those that you still want with "lockstep share set".
 
-After restoring your server from a snapshot, use --restored. It only makes
-people's apps send the files that the server lacks, where they would otherwise
-delete them. That helps only before an app syncs.`,
+After restoring your server from a snapshot, use --restored. It makes people's
+apps send the files that the server lacks, where they would otherwise delete
+them. That helps only before an app syncs. In the folders that apps sync, it
+also removes the files whose content is lost, so that the apps send them again.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runRecover(cmd.Context(), a, o) },
 	}
@@ -150,6 +151,12 @@ func runRestored(ctx context.Context, a *app, o recoverOptions) error {
 	text := "at their next sync, people's apps send the files that the server lacks"
 	if res.Apps == 0 {
 		text = "no person has an app, so nothing was changed"
+	}
+	if res.Removed > 0 {
+		text = fmt.Sprintf("removed %s; %s", output.Plural(uint64(res.Removed), "lost file", "lost files"), text)
+	}
+	if res.Incomplete {
+		text += "\nsome lost files may be left: switch on all your machines, resume what is paused or suspended, and run this again"
 	}
 	_, err = fmt.Fprintln(a.out.Stdout, text)
 	return err

@@ -369,6 +369,9 @@ func writeUnsubscribed(w *strings.Builder, st api.Status) {
 
 // lostFileAdvice returns the command that gives up the lost version of a file, and says what it does.
 func lostFileAdvice(folder string, file api.LostFile) string {
+	if file.AppsMayHave {
+		return "a person's app may have the only copy; to remove the file so that the app sends it again: lockstep recover --restored"
+	}
 	command, revision := "rollback", file.Previous
 	if file.Previous == 0 {
 		command, revision = "undo", file.Revision

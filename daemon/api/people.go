@@ -21,9 +21,10 @@ var (
 		Summary: "End a person's devices and links, and keep their folder",
 		Web:     true,
 	})
-	// OpRestored is for a server that went back in time without noticing. It renews the data fingerprints.
+	// OpRestored is for a server that went back in time. It renews the data fingerprints, and removes the files whose
+	// content is lost from the folders that apps sync.
 	OpRestored = unary[RestoredRequest, Restored](Operation{
-		Name: "recover/restored", Timeout: quickTimeout,
+		Name: "recover/restored", Timeout: scanTimeout,
 		Summary: "Have people's apps send the files that a restored server lacks, and not delete them",
 		Web:     true,
 	})
@@ -128,4 +129,9 @@ type RestoredRequest struct{}
 type Restored struct {
 	// Apps counts the apps that people have. If it is 0, nothing was changed.
 	Apps int `json:"apps"`
+	// Removed counts the files whose content was lost, and that were removed so that the apps send them again.
+	Removed int `json:"removed"`
+	// Incomplete is true if lost files may be left, because a machine is off, a folder is paused or suspended, or a
+	// file has just changed.
+	Incomplete bool `json:"incomplete,omitempty"`
 }

@@ -335,6 +335,9 @@ type LostFile struct {
 	// MayBeOn names the member that saved the version, if it no longer syncs the folder. The file may still be in
 	// its old directory, where a rollback would replace it once the folder is added again.
 	MayBeOn string `json:"may_be_on,omitempty"`
+	// AppsMayHave is true if people's apps sync the folder. A rollback or an undo would destroy an app's copy, so the
+	// way out is then OpRestored.
+	AppsMayHave bool `json:"apps_may_have,omitempty"`
 }
 
 // Transfer is a file that is being sent or received.

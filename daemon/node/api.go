@@ -43,6 +43,9 @@ func (n *node) api() api.Handlers {
 		Chunks: n.chunks, Level: n.proposer.Level,
 	}
 	shares := newShareAdmin(n, n.gateway.URL)
+	resender := shareadmin.Resender{
+		Shares: shares, Search: n.keepers, Authors: n.authors, Engines: n.registry.Engines, HoldApps: n.appGate.Hold,
+	}
 	publisher := newSitePublisher(n)
 	recovery := newRecovery(n.environment, n.storeLayer, n.networkLayer, n.consensusLayer, n.folderLayer, n.storageLayer)
 	joiner := rejoin.NewJoiner(n.home, n.addresses, n.members, n.machine, n.local, n.standings, n.failed.send)
@@ -140,7 +143,7 @@ func (n *node) api() api.Handlers {
 	api.OpPersonAdd.Handle(h, people.Add)
 	api.OpPersonSet.Handle(h, people.Set)
 	api.OpPersonRemove.Handle(h, people.Remove)
-	api.OpRestored.Handle(h, people.Restored)
+	api.OpRestored.Handle(h, resender.Restored)
 	api.OpPeople.Handle(h, people.List)
 	api.OpDeviceAdd.Handle(h, shares.AddDevice)
 	api.OpDeviceRemove.Handle(h, shares.RemoveDevice)

@@ -16,6 +16,7 @@ type historyLayer struct {
 	history   *history.Service
 	rewind    *rewind.Service
 	conflicts *conflicts.Service
+	authors   author.Source
 
 	// The drive.
 	trees  *drive.Trees
@@ -36,15 +37,15 @@ func newHistoryLayer(
 		Checkpoints: stores.checkpoints, Sizes: stores.checkpointSizes(env.self), Peers: network.peers.Presence,
 		Guest: env.role.policy,
 	})
-	authors := author.NewSource(consensus.proposer, stores.chunks, quorum)
+	l.authors = author.NewSource(consensus.proposer, stores.chunks, quorum)
 	l.rewind = rewind.New(rewind.Options{
 		Views: l.history.Views(), Resolve: folders.registry.Resolve, NodeName: network.members.NameInHistory,
-		Authors: authors, Quorum: quorum, Checker: storage.scrubber, HasCheckpoints: l.history.HasCheckpoints,
+		Authors: l.authors, Quorum: quorum, Checker: storage.scrubber, HasCheckpoints: l.history.HasCheckpoints,
 		Guest: env.role.policy, Online: network.peers.Presence.Online,
 	})
 	l.conflicts = conflicts.New(conflicts.Options{
 		Home: env.home, Views: l.history.Views(), Chunks: stores.chunks, Members: network.members,
-		Folders: folders.registry, Authors: authors, Quorum: quorum,
+		Folders: folders.registry, Authors: l.authors, Quorum: quorum,
 	})
 
 	l.trees = drive.NewTrees(drive.TreesOptions{

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -64,8 +65,9 @@ func NewLostFinder(
 // knows the newest revision and can ask every member, because a newer version or an absent member could still supply
 // the file.
 func (l *LostFinder) find(
-	ctx context.Context, v *meta.FolderView, e *folder.Engine, st api.FolderStatus, c api.ClusterStatus,
+	ctx context.Context, view *meta.View, f id.Folder, e *folder.Engine, st api.FolderStatus, c api.ClusterStatus,
 ) (lost []api.LostFile, err error) {
+	v := view.In(f)
 	isRunning := st.State == api.StateSyncing || st.State == api.StateScanning
 	knowsHead := c.HasQuorum && !c.Stale && st.Share == nil
 	if !isRunning || !knowsHead || !l.search.CanAskAll(v.ID()) {
@@ -79,6 +81,10 @@ func (l *LostFinder) find(
 	if err != nil {
 		return nil, err
 	}
+	ofApps, err := view.Shares().OfApps()
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, lostSearchTime)
 	defer cancel()
 	for _, p := range paths {
@@ -87,6 +93,7 @@ func (l *LostFinder) find(
 			return nil, err
 		}
 		if isLost {
+			file.AppsMayHave = len(ofApps[f]) > 0
 			lost = append(lost, file)
 		}
 	}
@@ -227,4 +234,55 @@ func rollbackResult(v *meta.FolderView, p id.Path, target, head id.Revision) (me
 	}
 	then, _, err = v.At(former, target)
 	return then, err
+}
+
+// lostForApps tells of the lost files in the folders that apps sync and this machine does not, which LostFinder cannot
+// see. It gives no names of files, because they may be private.
+func lostForApps(v *meta.View, folders []meta.Folder, engines map[id.Folder]*folder.Engine) ([]*reason.Reason, error) {
+	ofApps, err := v.Shares().OfApps()
+	if err != nil {
+		return nil, err
+	}
+	var notices []*reason.Reason
+	for _, f := range folders {
+		if f.Removed || len(ofApps[f.ID]) == 0 || engines[f.ID] != nil {
+			continue
+		}
+		count, err := countLost(v, f.ID)
+		if err != nil {
+			return nil, err
+		}
+		if count > 0 {
+			notices = append(notices, reason.AppFilesLost(f.Name, count))
+		}
+	}
+	return notices, nil
+}
+
+// countLost counts the current files of f that a keeper has found to be lost, and that no other keeper holds.
+func countLost(v *meta.View, f id.Folder) (int, error) {
+	copies, err := v.Keepers(f).Replication()
+	if err != nil {
+		return 0, err
+	}
+	history := v.In(f)
+	tree := history.Entries()
+	lost := make(map[entry.ID]bool)
+	for _, k := range copies.Keepers {
+		for _, span := range k.Missing {
+			if !span.Lost {
+				continue
+			}
+			err := history.ContentsIn(span, func(c meta.Content) error {
+				if c.IsCurrentIn(tree) && !copies.Claimed(c.Position) {
+					lost[c.ID] = true
+				}
+				return nil
+			})
+			if err != nil {
+				return 0, err
+			}
+		}
+	}
+	return len(lost), tree.Err()
 }

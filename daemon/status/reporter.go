@@ -141,7 +141,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		if err != nil {
 			return st, err
 		}
-		if fst.Lost, err = r.Lost.find(ctx, v.In(f), e, fst, st.Cluster); err != nil {
+		if fst.Lost, err = r.Lost.find(ctx, v, f, e, fst, st.Cluster); err != nil {
 			return st, err
 		}
 		if fst.ConflictsOpen > 0 && !st.Cluster.HasQuorum {
@@ -199,6 +199,11 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 	}
 	private := slices.DeleteFunc(slices.Clone(all), func(f meta.Folder) bool { return f.Removed || !r.Folders.IsPrivate(f) })
 	st.NoticeReasons = append(st.NoticeReasons, replacementNotices(v, sharesOutside(private, shares), time.Now())...)
+	lost, err := lostForApps(v, all, engines)
+	if err != nil {
+		return st, err
+	}
+	st.NoticeReasons = append(st.NoticeReasons, lost...)
 	if err := addPrivateFolders(&st, v, private, r.Cluster.Members.Name, time.Now()); err != nil {
 		return st, err
 	}
@@ -355,7 +360,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	if err != nil {
 		return res, err
 	}
-	if st.Lost, err = r.Lost.find(ctx, v.In(rec.ID), e, st, c); err != nil {
+	if st.Lost, err = r.Lost.find(ctx, v, rec.ID, e, st, c); err != nil {
 		return res, err
 	}
 	res.Folder = rec.Name

@@ -3533,6 +3533,9 @@ components:
     LostFile:
       additionalProperties: false
       properties:
+        apps_may_have:
+          type: boolean
+          x-omitempty: true
         content:
           type: string
         deletes:
@@ -5160,6 +5163,12 @@ components:
       additionalProperties: false
       properties:
         apps:
+          format: int64
+          type: integer
+        incomplete:
+          type: boolean
+          x-omitempty: true
+        removed:
           format: int64
           type: integer
       type: object

@@ -46,6 +46,11 @@ var (
 		Advice: "on the machine that stays on, run `lockstep machine set NAME server=true`; " +
 			"it then fetches what can be reached",
 	})
+	AppFilesLost = define2("app_files_lost", folder, count, Message{
+		Text:     "the server has lost {count} files in the folder {folder}, and people's apps may have the only copies",
+		Singular: "the server has lost 1 file in the folder {folder}, and a person's app may have the only copy",
+		Advice:   "do not delete or restore files there; to have the apps send what is lost, run `lockstep recover --restored`",
+	})
 	OwnFolderIsShared = define2("own_folder_is_shared", folder, list("names"), Message{
 		Text:   "the folder {folder} is not private yet, because it is still shared with {names}",
 		Advice: "end each that should not see it with `lockstep share rm {folder} NAME`",

@@ -370,37 +370,6 @@ func (p People) Remove(ctx context.Context, r api.PersonRemoveRequest) (none api
 	return api.ChangedPerson{Person: removed, EndedLinks: removed.Links, Warnings: p.opts.Revocations.Await(ctx, person)}, nil
 }
 
-// Restored handles api.OpRestored.
-func (p People) Restored(ctx context.Context, _ api.RestoredRequest) (restored api.Restored, _ error) {
-	const action = "tell the apps"
-	if _, err := p.opts.Quorum.Freshness(ctx, true); err != nil {
-		return restored, err
-	}
-	shares, err := p.shares.current()
-	if err != nil {
-		return restored, err
-	}
-	for _, share := range shares {
-		if share.Kind == command.ShareApp {
-			restored.Apps++
-		}
-	}
-	if restored.Apps == 0 { // The cluster may not even be at the level that has the command.
-		return restored, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
-	defer cancel()
-	renew := command.ShareCmd{Op: command.PersonRenew}
-	out, err := p.opts.Proposer.Do(ctx, renew)
-	switch {
-	case err != nil:
-		return restored, p.opts.Quorum.CommitError(action, err, cluster.HintQueued)
-	case out.Kind == meta.Refused:
-		return restored, refusal(action, renew, out.Reason)
-	}
-	return restored, nil
-}
-
 // findPerson returns the person with the given name, as the user has written it. It first catches up with the leader,
 // because another machine may just have added them.
 func (s *Service) findPerson(ctx context.Context, action, written string) (meta.Share, error) {

@@ -22,6 +22,8 @@ import (
 const (
 	// CompareTime is the usual value of Options.CompareTime. It gives a laptop that cannot be dialed the time to call.
 	CompareTime = 20 * time.Second
+	// drainTime is how long Hold gives the syncs that are under way to run into the closed gate.
+	drainTime = 3 * time.Second
 	// pollInterval is how often a machine that is starting looks whether it is ready.
 	pollInterval = 50 * time.Millisecond
 )
@@ -59,6 +61,7 @@ type Gate struct {
 
 	mu    sync.Mutex // guards the fields below
 	phase phase
+	holds int // counts the calls of Hold that have not returned
 	// excused has the witnesses that were known when the fingerprints were last renewed. Apps then upload what is
 	// missing, so a witness that is gone, or whose history cannot be taken, need not keep them out any longer.
 	excused []string
@@ -70,7 +73,31 @@ func New(opts Options) *Gate { return &Gate{opts: opts} }
 // IsOpen reports whether apps may be served now. It does not block.
 func (g *Gate) IsOpen() bool {
 	phase, witnesses := g.state()
-	return phase == started && len(witnesses) == 0 && !g.opts.IsSuperseded()
+	return phase == started && len(witnesses) == 0 && !g.opts.IsSuperseded() && !g.isHeld()
+}
+
+// Hold keeps apps out for a few seconds, and then while it calls renew, which is to change the fingerprints. An app
+// reads the fingerprint only at the start of a sync, so a sync that went on across the change would act on the old one.
+// Hold returns the error of renew, or that of ctx.
+func (g *Gate) Hold(ctx context.Context, renew func() error) error {
+	g.addHolds(1)
+	defer g.addHolds(-1)
+	if err := ctxutil.Sleep(ctx, drainTime); err != nil {
+		return err
+	}
+	return renew()
+}
+
+func (g *Gate) addHolds(n int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.holds += n
+}
+
+func (g *Gate) isHeld() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.holds > 0
 }
 
 // Notice tells the owner why apps are kept out. It returns nil if they are not, if there are none, and during an

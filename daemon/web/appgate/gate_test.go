@@ -14,6 +14,7 @@ import (
 type conditions struct {
 	replayed                 chan struct{}
 	isCompared, isSuperseded atomic.Bool
+	gate                     *Gate
 }
 
 // withGate runs a gate on a simulated clock. wantOpen checks it after some time has passed.
@@ -30,6 +31,7 @@ func withGate(t *testing.T, test func(c *conditions, wantOpen func(after time.Du
 			IsCompared: func(context.Context) bool { return c.isCompared.Load() },
 			Witnesses:  func() []string { return nil },
 		})
+		c.gate = g
 		go func() {
 			if err := g.Run(t.Context()); err != nil {
 				t.Error(err)
@@ -62,5 +64,19 @@ func TestWaitsForTheUnreachableOnlyForAWhile(t *testing.T) {
 		close(c.replayed)
 		wantOpen(CompareTime/2, false)
 		wantOpen(CompareTime/2, true)
+	})
+}
+
+func TestHoldKeepsAppsOutBeforeAndDuringARenewal(t *testing.T) {
+	withGate(t, func(c *conditions, wantOpen func(time.Duration, bool)) {
+		c.isCompared.Store(true)
+		close(c.replayed)
+		wantOpen(0, true)
+		renewed := make(chan error)
+		go func() { _ = c.gate.Hold(context.Background(), func() error { return <-renewed }) }()
+		wantOpen(0, false)
+		wantOpen(time.Hour, false)
+		renewed <- context.DeadlineExceeded
+		wantOpen(0, true)
 	})
 }

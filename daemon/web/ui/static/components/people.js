@@ -207,13 +207,23 @@ export function RemovePersonDialog({ name, label = name, changed }) {
 
 export function RestoredDialog() {
   async function tell() {
-    await call("recover/restored", {});
-    notify("The apps will send the files that the server lacks");
+    const { removed, incomplete } = await call("recover/restored", {});
+    const sentences = ["The apps will send the files that the server lacks"];
+    if (removed) sentences.unshift(`Removed ${count(removed, "lost file")}`);
+    if (incomplete) {
+      sentences.push("Some lost files may be left. Switch on all machines, resume what is paused, and do this again");
+    }
+    notify(sentences.join(". "));
   }
   return html`<${Dialog} title="Was this server restored?" submit="Tell the apps" action=${tell}>
     <p>People’s apps will send the files that the server lacks, instead of deleting their own copies.</p>
     <p>
-      This helps only for apps that have not synced since the restore. Files that were deleted lately may come back.
+      Files that the server lists but has lost are removed from people’s folders, so that the apps send them too. Their
+      earlier versions stay in history.
+    </p>
+    <p>
+      For other files, this helps only if the app has not synced since the restore. Files that were deleted lately may
+      come back.
     </p>
   <//>`;
 }

@@ -9,6 +9,7 @@ import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
 import { Badge, Field, Loaded, Notice, PathReasons, Sentence } from "./basic.js";
+import { RestoredDialog } from "./people.js";
 import { joinAgainAdvice, quietRecoveryOffer, recoveryOffer } from "./recover.js";
 import { RollbackDialog } from "./restore.js";
 import { UndoDialog } from "./undo.js";
@@ -153,6 +154,12 @@ function lostRemedy(folder, file) {
     ? `It was saved on ${file.may_be_on}, which no longer syncs this folder. The file may still be in its old place ` +
       "there, and adding the folder there again brings it back. Use this button only if the file is gone"
     : "The machine that saved it lost it, or was removed, before another one had received it";
+  if (file.apps_may_have) {
+    return {
+      hint: `${cause}. A person’s app may have the only copy, so do not delete or restore the file`,
+      actions: html`<button onClick=${() => openDialog(RestoredDialog, {})}>Have the apps send it again</button>`,
+    };
+  }
   return {
     hint: file.deletes ? `${cause}. No earlier version is left` : cause,
     actions: html`<button onClick=${open}>

@@ -16,7 +16,7 @@ import { AcceptShareDialog } from "./acceptshare.js";
 import { openDialog } from "./actions.js";
 import { AddFolderDialog } from "./addfolder.js";
 import { PairDialog } from "./devices.js";
-import { AddPersonDialog, RemovePersonDialog } from "./people.js";
+import { AddPersonDialog, RemovePersonDialog, RestoredDialog } from "./people.js";
 import * as problems from "./problems.js";
 import { PublicDialog } from "./public.js";
 import { LockOutDialog, mostMissed, RecoverDialog } from "./recover.js";
@@ -229,6 +229,7 @@ const actions = {
   "lockstep machine upgrade finish": () => dialog("Finish the upgrade…", FinishDialog),
   "lockstep recover": carryOn,
   "lockstep recover --continue-with": rejoin,
+  "lockstep recover --restored": () => dialog("This server was restored", RestoredDialog),
   "lockstep recover --remove-others": () => ({ ...dialog("Lock out the others…", LockOutDialog), anywhere: true }),
 
   "lockstep share ls": ([folder]) => sharing(folder),

@@ -1,0 +1,179 @@
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/test/harness"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+)
+
+// lostUploads is a household in which only Sam's computer has some files that history lists. Her app uploaded them
+// after a snapshot of the server, which was then restored and took its history back from the laptop.
+type lostUploads struct {
+	t              *testing.T
+	server, laptop linkOwner
+	origin         string
+	app            api.Pairing
+	// dir is what the app syncs, and files has the content that it must keep.
+	dir   string
+	files map[string]string
+}
+
+// loseUploads loses two files of Sam's own folder, and one of the shared folder.
+func loseUploads(t *testing.T) *lostUploads {
+	testutil.SkipUnlessExtended(t)
+	if _, err := exec.LookPath("nextcloudcmd"); err != nil {
+		t.Skip("nextcloudcmd is not installed; Debian has it in nextcloud-desktop-cmd")
+	}
+	ctx := testContext(t, 5*time.Minute)
+	nodes := startCluster(t, ctx, 2, withoutProxies).Nodes
+	s := &lostUploads{
+		t: t, server: linkOwner{t, ctx, nodes[0]}, laptop: linkOwner{t, ctx, nodes[1]},
+		dir: t.TempDir(), files: make(map[string]string),
+	}
+	server := s.server.node
+	s.server.expectWords(0, "machine set a server=true")
+	s.origin = s.server.serveBehindProxy("https://files.example")
+	s.server.expectWords(0, "person add sam --write docs")
+	s.app = decode[api.Pairing](t, lockstep(t, ctx, server, 0, "device", "add", "pc", "--person", "sam", "--app", "--json").Stdout)
+	s.sync()
+	s.write("untouched.txt", "before")
+	s.write("diary.txt", "before")
+	s.sync()
+	untilStatus(t, ctx, server, "the server to be the only voter", func(st api.Status) bool {
+		return !slices.ContainsFunc(st.Cluster.Nodes, func(m api.ClusterMember) bool { return m.Server != (m.Role == "voter") })
+	})
+	restore := saveDirs(t, ctx, server, server.Home, server.Tree)
+
+	s.laptop.expectWords(0, "folder pause docs")
+	s.write("diary.txt", "after")
+	s.write("gifts/ring.txt", "after")
+	s.write("docs/plan.txt", "after")
+	s.sync()
+	s.laptop.expectWords(0, "status --linearizable")
+	restore()
+	must(t, server.Start(ctx))
+	waitAlert(t, ctx, server, "went_back_in_time")
+	s.laptop.expectWords(0, "folder resume docs")
+	s.sync() // The app uses up any fingerprint that the restore itself has renewed.
+	return s
+}
+
+// write saves a file on Sam's computer. It is too long to be stored in the metadata.
+func (s *lostUploads) write(path, version string) {
+	s.files[path] = strings.Repeat(path+version, 5000)
+	file := filepath.Join(s.dir, path)
+	must(s.t, os.MkdirAll(filepath.Dir(file), 0o700))
+	must(s.t, os.WriteFile(file, []byte(s.files[path]), 0o600))
+}
+
+// sync runs the app until it succeeds, and checks that it has kept its files.
+func (s *lostUploads) sync() {
+	s.t.Helper()
+	home := s.t.TempDir()
+	must(s.t, harness.Until(s.server.ctx, "the app to sync", func() error {
+		cmd := exec.CommandContext(s.server.ctx, "nextcloudcmd", "--non-interactive", "--silent",
+			"-u", s.app.User, "-p", s.app.Password, s.dir, s.origin)
+		cmd.Env = append(os.Environ(), "HOME="+home)
+		return cmd.Run()
+	}))
+	for path, want := range s.files {
+		if got, err := os.ReadFile(filepath.Join(s.dir, path)); string(got) != want {
+			s.t.Fatalf("the app's copy of %s is %.40q: %v", path, got, err)
+		}
+	}
+}
+
+// lostFilesInStatus returns how many lost files the status tells of, in all folders.
+func lostFilesInStatus(st api.Status) (count int) {
+	for _, notice := range st.NoticeReasons {
+		if notice.Is(reason.AppFilesLost) {
+			count += notice.Count
+		}
+	}
+	for _, f := range st.Folders {
+		count += len(f.Lost)
+	}
+	return count
+}
+
+func (s *lostUploads) awaitLost(machine linkOwner, want int) {
+	s.t.Helper()
+	untilStatus(s.t, machine.ctx, machine.node, "the number of lost files", func(st api.Status) bool { return lostFilesInStatus(st) == want })
+}
+
+// checkSentAgain syncs the app, and checks that the server then has all of its files.
+func (s *lostUploads) checkSentAgain() {
+	s.t.Helper()
+	s.sync()
+	for path, want := range s.files {
+		target := "sam:" + path
+		if inDocs, ok := strings.CutPrefix(path, "docs/"); ok {
+			target = "docs:" + inDocs
+		}
+		if got := lockstep(s.t, s.server.ctx, s.server.node, 0, "cat", target+"@head").Stdout; got != want {
+			s.t.Errorf("the server has %.40q in %s", got, path)
+		}
+	}
+	s.awaitLost(s.server, 0)
+	s.sync()
+}
+
+func TestAppSendsLostContentAgain(t *testing.T) {
+	t.Parallel()
+	s := loseUploads(t)
+	ctx := s.server.ctx
+	for _, machine := range []linkOwner{s.server, s.laptop} {
+		s.awaitLost(machine, 3)
+		status := lockstep(t, ctx, machine.node, 0, "status").Stdout
+		for _, unwanted := range []string{"diary", "ring.txt", "lockstep undo", "lockstep rollback"} {
+			if strings.Contains(status, unwanted) {
+				t.Errorf("the status has %q:\n%s", unwanted, status)
+			}
+		}
+	}
+	restored := func() api.Restored {
+		return decode[api.Restored](t, lockstep(t, ctx, s.server.node, 0, "recover", "--restored", "--json").Stdout)
+	}
+
+	must(t, s.laptop.node.Stop(ctx))
+	if got, want := restored(), (api.Restored{Apps: 1, Incomplete: true}); got != want {
+		t.Errorf("while the laptop is off: got %+v, want %+v", got, want)
+	}
+	s.sync()
+
+	must(t, s.laptop.node.Start(ctx))
+	s.awaitLost(s.server, 3)
+	if got, want := restored(), (api.Restored{Apps: 1, Removed: 3}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	s.checkSentAgain()
+	if got, want := restored(), (api.Restored{Apps: 1}); got != want {
+		t.Errorf("once nothing is lost: got %+v, want %+v", got, want)
+	}
+}
+
+// The owner uses the laptop, which is not the machine that serves the app.
+func TestBrowserHasAppSendLostContentAgain(t *testing.T) {
+	s := loseUploads(t)
+	b := newBrowser(t, s.laptop.ctx)
+	s.awaitLost(s.laptop, 3)
+	b.signIn(s.laptop.node)
+	b.see("has lost 2 files in the folder sam")
+	b.see("Have the apps send it again")
+	b.seeNo("Delete the file")
+	b.click("This server was restored")
+	b.click("Tell the apps")
+	b.see("Removed 3 lost files")
+	s.checkSentAgain()
+	b.seeNo("has lost 2 files")
+	b.seeNo("could not obtain")
+}
