@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +13,9 @@ import (
 
 // windowsNamespace has the times and attributes that Windows sets after each upload.
 const windowsNamespace = "urn:schemas-microsoft-com:"
+
+// lastModified is how Nextcloud's clients, such as rclone, set a modification time. Its value is in seconds since 1970.
+var lastModified = xml.Name{Space: davNamespace, Local: "lastmodified"}
 
 // property is one that a PROPPATCH sets or removes. One that it removes has no value.
 type property struct {
@@ -80,15 +82,20 @@ func (c *call) proppatch(target *api.DriveEntry) error {
 	return nil
 }
 
-// setProperties accepts only the properties of Windows, and keeps only the modification time. History has no
-// place for others. It returns the one status of all the properties.
+// setProperties accepts only lastModified and the properties of Windows, and keeps only the modification time. History
+// has no place for others. It returns the one status of all the properties.
 func (c *call) setProperties(target *api.DriveEntry, properties []property) int {
-	if slices.ContainsFunc(properties, func(p property) bool { return p.XMLName.Space != windowsNamespace }) {
-		return http.StatusForbidden
-	}
 	var modified time.Time
 	for _, p := range properties {
-		if p.XMLName.Local == "Win32LastModifiedTime" {
+		switch {
+		case p.XMLName == lastModified:
+			var ok bool
+			if modified, ok = parseUnixTime(p.Value); !ok {
+				return http.StatusConflict
+			}
+		case p.XMLName.Space != windowsNamespace:
+			return http.StatusForbidden
+		case p.XMLName.Local == "Win32LastModifiedTime":
 			modified, _ = http.ParseTime(p.Value) // an invalid time is ignored
 		}
 	}
