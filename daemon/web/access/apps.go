@@ -78,6 +78,22 @@ func (n *Namespace) Size(p id.Path, dir api.DriveEntry) (int64, error) {
 	return a.shares.catalog.Size(a.share.Folder, i)
 }
 
+// TotalSize is like Size for the root, but includes the mounts.
+func (n *Namespace) TotalSize(root api.DriveEntry) (int64, error) {
+	total, err := n.Size("", root)
+	if err != nil {
+		return 0, err
+	}
+	for _, mount := range n.mounts {
+		size, err := n.Size(id.Path(mount.share.Mount), describeMount(mount.share))
+		if err != nil {
+			return 0, err
+		}
+		total += size
+	}
+	return total, nil
+}
+
 // Room returns roughly how many more bytes fit into the folder that has p, within its limits and on this machine's
 // disk. ok is false if the client cannot write there, or if the room is not known.
 func (n *Namespace) Room(p id.Path) (room int64, ok bool) {
@@ -120,14 +136,12 @@ type Location struct {
 	// Folder is the name of the folder, and Path is relative to that.
 	Folder string
 	Path   id.Path
-	// InMount is true unless the folder is the person's own.
-	InMount bool
 }
 
 // Locate returns where p leads. It is only for apps.
 func (n *Namespace) Locate(p id.Path) Location {
 	at := n.resolve(p)
-	return Location{Folder: at.access.folder, Path: at.path, InMount: at.access != n.root}
+	return Location{Folder: at.access.folder, Path: at.path}
 }
 
 // Identity names an entry for as long as it stays in its folder. Apps recognize renames by it.

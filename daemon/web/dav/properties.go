@@ -117,6 +117,10 @@ func (c *call) appProperty(name xml.Name, path id.Path, e api.DriveEntry) (strin
 	case "oc:fileid":
 		return strconv.FormatInt(c.files.Identify(path, e).Number, 10), nil
 	case "oc:size":
+		if path == "" { // The desktop client checks with this whether all files fit on its disk.
+			size, err := c.files.TotalSize(e)
+			return strconv.FormatInt(size, 10), err
+		}
 		return c.sizeOf(path, e)
 	case "oc:permissions":
 		return c.permissions(path, e), nil
@@ -132,20 +136,19 @@ func (c *call) appProperty(name xml.Name, path id.Path, e api.DriveEntry) (strin
 
 // permissions returns one letter for each thing that an app may do with an entry. They do not depend on whether the
 // folder is suspended, because an app undoes the local changes that it may not upload.
+//
+// They never include S, for "shared with me". The desktop client would offer "Leave this share" for each such file, and
+// that deletes the file for everyone.
 func (c *call) permissions(path id.Path, e api.DriveEntry) string {
 	const (
-		sharedWithMe = "S"
-		linkAndRead  = "RG" // A client deletes its copy of a file that it may not read.
-		remove       = "D"
-		rename       = "NV" // and move
-		edit         = "W"
-		addEntries   = "CK"
+		linkAndRead = "RG" // A client deletes its copy of a file that it may not read.
+		remove      = "D"
+		rename      = "NV" // and move
+		edit        = "W"
+		addEntries  = "CK"
 	)
 	at := c.files.Locate(path)
 	letters := linkAndRead
-	if at.InMount {
-		letters = sharedWithMe + letters
-	}
 	canWrite := c.files.CanWrite(path)
 	switch {
 	case at.Path == "":
