@@ -13,6 +13,8 @@ import (
 const (
 	publicLink = 3
 	readOnly   = 1
+	// mayShare must be among the default permissions, or the desktop client says that sharing is disabled.
+	mayShare = 16
 )
 
 // maxFormBytes leaves room for a path of the greatest length.

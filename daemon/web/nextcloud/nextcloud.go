@@ -100,7 +100,7 @@ func capabilities(w http.ResponseWriter, r *http.Request) {
 			"dav":   object{"chunking": "1.0"},
 			"files": object{"bigfilechunking": true},
 			"files_sharing": object{
-				"api_enabled": true, "resharing": true, "default_permissions": readOnly, "group_sharing": false,
+				"api_enabled": true, "resharing": true, "default_permissions": readOnly | mayShare, "group_sharing": false,
 				"public": object{
 					"enabled": true, "upload": false, "password": object{"enforced": false}, "expire_date": object{"enabled": false},
 				},
