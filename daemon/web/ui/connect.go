@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"net/http"
+	"regexp"
 	"strings"
 	"time"
 	"unicode"
@@ -76,8 +77,14 @@ func (d publicDoor) beginConnect(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// appName shortens a User-Agent to what can be shown. For this request, the apps send the name of their device.
+// desktopAgent matches the usual User-Agent of Nextcloud's desktop client, and captures the operating system.
+var desktopAgent = regexp.MustCompile(`^Mozilla/5\.0 \((\w+)\) mirall/`)
+
+// appName shortens a User-Agent to what can be shown. For this request, some apps send the name of their device.
 func appName(userAgent string) string {
+	if match := desktopAgent.FindStringSubmatch(userAgent); match != nil {
+		userAgent = "Nextcloud on " + match[1]
+	}
 	var name []rune
 	for _, r := range strings.ToValidUTF8(userAgent, "") {
 		if unicode.IsGraphic(r) && len(name) < maxAppName {
