@@ -51,6 +51,8 @@
 //	W24  the dates and thumbnails of 5,000 photos of 2 megapixels, before and after a restart, and their purge
 //	W25  edits and 500 small files with 25 ms added to each flush, beside Syncthing; needs strace
 //	W26  the same, and a 128 MiB file, at 20 Mbit/s and 600 ms instead
+//	W27  the requests of a sync by nextcloudcmd, with nothing to do and after one edit, with 1,000 and 100,000 files
+//	W28  a first upload of 5,000 files of 4 KiB by nextcloudcmd, as a ratio to rclone copy to "rclone serve webdav"
 //
 // # Method
 //
@@ -110,6 +112,11 @@
 // without its cache. The time to the first byte is the median for five files of 64 MiB, divided by
 // the round-trip time, so it includes the transfer of the first chunk. The listing reads the
 // attributes of 100,000 files in one directory.
+//
+// W27 and W28 need nextcloudcmd and rclone. W27 counts at a proxy, and includes the requests with
+// which nextcloudcmd starts. In W28, each client sends six files at once. By default, rclone leaves
+// 10 ms between requests, which then decides its time, so W28 also runs it "unpaced", against both
+// servers. rclone's server neither flushes the files nor keeps history.
 //
 // As root, bench uses private network, mount and PID namespaces and a journaled
 // ext4 image below -dir. Otherwise it works directly in -dir and omits W11, W13,

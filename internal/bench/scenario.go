@@ -94,6 +94,8 @@ func scenarios() []scenario {
 		photosScenario(),
 		slowDiskScenario(),
 		distantLinkScenario(),
+		appRequestsScenario(),
+		appUploadScenario(),
 	}
 }
 
