@@ -59,7 +59,7 @@ const (
 )
 
 // testDesktop is a private desktop session: an X server, a session bus, a window manager and a user's home directory.
-// Tests that use it are named TestDesktop*, which is how .ci/soak finds them.
+// Tests that use it are named TestDesktop* or TestNewestApp*, which is how .ci/soak finds them.
 type testDesktop struct {
 	t   *testing.T
 	ctx context.Context
@@ -281,6 +281,12 @@ func (d *testDesktop) screen() *image.RGBA {
 // screenshot saves the screen as desktop-NAME.png if LOCKSTEP_SCREENSHOTS names a directory.
 func (d *testDesktop) screenshot(name string) {
 	d.t.Helper()
+	d.saveScreen("desktop-" + name + ".png")
+}
+
+// saveScreen is like screenshot, but takes the whole name of the file.
+func (d *testDesktop) saveScreen(file string) {
+	d.t.Helper()
 	dir := os.Getenv("LOCKSTEP_SCREENSHOTS")
 	if dir == "" {
 		return
@@ -289,7 +295,7 @@ func (d *testDesktop) screenshot(name string) {
 	var encoded bytes.Buffer
 	must(d.t, png.Encode(&encoded, d.screen()))
 	must(d.t, os.MkdirAll(dir, 0o755))
-	must(d.t, os.WriteFile(filepath.Join(dir, "desktop-"+name+".png"), encoded.Bytes(), 0o644))
+	must(d.t, os.WriteFile(filepath.Join(dir, file), encoded.Bytes(), 0o644))
 }
 
 // TestDesktop tells a broken test desktop from a broken Lockstep.
