@@ -144,7 +144,7 @@ func (l newestAppLog) count(parts ...string) (lines int) {
 	return lines
 }
 
-func TestNewestAppSyncs(t *testing.T) {
+func TestNewestApp(t *testing.T) {
 	home := t.TempDir()
 	env := []string{"HOME=" + home, "LC_ALL=C.UTF-8"}
 	t.Log(runNewestApp(t, t.Context(), env, "unshare", inNewestSystem(t, home, "nextcloudcmd", "--version")...))
