@@ -300,7 +300,7 @@ func TestETagOfTheRootCoversTheMounts(t *testing.T) {
 	expect("a save in the mount", true)
 	f.setPerson(api.PersonSetRequest{Folders: []api.DeviceFolder{{Name: "docs"}}})
 	expect("a lower right", true)
-	if got := before["docs"]["permissions"]; got != "SRGNV" {
+	if got := before["docs"]["permissions"]; got != "RGNV" {
 		t.Errorf("a mount that is only read has the permissions %s", got)
 	}
 	f.suspendThrough(api.PersonSetRequest{Folders: []api.DeviceFolder{{Name: "docs", Write: true}}})
