@@ -11,8 +11,8 @@ readonly conda="${XDG_CACHE_HOME:-$HOME/.cache}/lockstep-ci"
 export PATH="$PATH:$conda/weed/bin:$conda/syncthing/bin:$conda/rclone/bin:$conda/golangci-lint/bin:$conda/actionlint/bin"
 export PATH="$conda/pebble/bin:$PATH:$conda/npm/bin"
 
-# Tests that need an S3, SSH or ACME server fail instead of skipping if none is installed.
-export LOCKSTEP_REQUIRE_S3=1 LOCKSTEP_REQUIRE_SSHD=1 LOCKSTEP_REQUIRE_PEBBLE=1
+# Tests that need an S3, SSH or ACME server, or Nextcloud's client, fail instead of skipping if none is installed.
+export LOCKSTEP_REQUIRE_S3=1 LOCKSTEP_REQUIRE_SSHD=1 LOCKSTEP_REQUIRE_PEBBLE=1 LOCKSTEP_REQUIRE_NEXTCLOUD=1
 
 readonly E2E=./internal/test/e2e
 
@@ -21,6 +21,7 @@ readonly GATE_TESTS=(
   TestBrowserFiles TestBrowserAttacks TestRemovedNodeLosesAccess
   TestKillLoop TestProposalIsAppliedOnceWhenTheLeaderDies TestLaggingNodePreservesLocalWrites
   TestQuorumLossAndReturn TestSyncWithoutQuorum TestBackupAndRestore TestUpAfterRestoredHome
+  TestNextcloudClientSyncs
 )
 
 # The concurrent packages that .ci/run tests with the race detector. .ci/soak covers the others.
@@ -141,6 +142,7 @@ need_test_tools() {
   need_debian libc6-dev test -e /usr/include/stdlib.h
   need_debian chromium command -v chromium
   need_debian libnss3-tools command -v certutil
+  need_debian nextcloud-desktop-cmd command -v nextcloudcmd
   need_conda weed seaweedfs
   need_pebble
   # Tests that need these skip with a message if they are missing.

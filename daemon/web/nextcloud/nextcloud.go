@@ -99,6 +99,9 @@ func capabilities(w http.ResponseWriter, r *http.Request) {
 			"core":  object{"pollinterval": 60, "webdav-root": "remote.php/webdav"},
 			"dav":   object{"chunking": "1.0"},
 			"files": object{"bigfilechunking": true},
+			// Otherwise the desktop client keeps the losing side of a conflict only on its own disk. After a recovery,
+			// that is each edit that the server has forgotten.
+			"uploadConflictFiles": true,
 			"files_sharing": object{
 				"api_enabled": true, "resharing": true, "default_permissions": readOnly | mayShare, "group_sharing": false,
 				"public": object{
