@@ -14,9 +14,19 @@ import (
 // value uploads the files that the server lacks, where it would otherwise take them for deleted. It also brings back
 // files that really were deleted since it last synced, so nothing else changes the value.
 //
+// An app does that only in its first sync with the new value, which skips the folders that are suspended. So apps must
+// be given the value with the person's other folders as mounts. It then changes again when a folder is resumed that was
+// suspended during a renewal.
+//
 // s must be the share of a person's own folder; see IsPerson.
-func (s Share) DataFingerprint() string {
-	sum := id.Sum(slices.Concat(s.Person[:], s.Renewal[:]))
+func (s Share) DataFingerprint(mounts ...Share) string {
+	parts := slices.Concat(s.Person[:], s.Renewal[:])
+	for _, mount := range mounts {
+		if mount.Renewal != (id.Digest{}) {
+			parts = slices.Concat(parts, mount.ID[:], mount.Renewal[:])
+		}
+	}
+	sum := id.Sum(parts)
 	return hex.EncodeToString(sum[:16])
 }
 
@@ -69,10 +79,11 @@ func RemoveForApps(f id.Folder, files []entry.Version, newID func() [16]byte) []
 	return splitCommit(empty, changes)
 }
 
-// renewFingerprint gives s a new DataFingerprint if it is a person. The value comes from all of e, including its
-// session and its time. A counter would not do: two recoveries from one backup would arrive at the same value.
+// renewFingerprint gives s a new Renewal if it is a person, or a suspended folder of one. The value comes from all of e,
+// including its session and its time. A counter would not do: two recoveries from one backup would arrive at the same value.
 func (s *Share) renewFingerprint(e logEntry) {
-	if s.IsPerson() {
+	isSuspendedMount := s.Kind == command.SharePerson && s.Suspended
+	if s.IsPerson() || isSuspendedMount {
 		s.Renewal = id.Sum(slices.Concat(s.Renewal[:], e.encode()))
 	}
 }

@@ -49,7 +49,8 @@ type Personal struct {
 	SuspendedWith command.ShareID
 	// Lost is true for a device that was revoked as lost.
 	Lost bool
-	// Renewal is the part of DataFingerprint that changes. Only the share of an own folder has one, and it starts as zero.
+	// Renewal is the part of DataFingerprint that changes. It starts as zero. Apart from the share of an own folder, only
+	// a person's other folders have one, and only while they are suspended; see DataFingerprint.
 	Renewal id.Digest
 }
 

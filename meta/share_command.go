@@ -281,6 +281,9 @@ func (s *Share) resume() {
 	s.SuspendedFor = ""
 	s.SuspendedWith = command.ShareID{}
 	s.Replaced = false
+	if !s.IsPerson() {
+		s.Renewal = id.Digest{}
+	}
 }
 
 // updateShares lets update modify each share that is not revoked. A log entry may call it only once,

@@ -121,7 +121,13 @@ func (n *Namespace) Person() (name, label string) {
 }
 
 // Fingerprint returns the meta.Share.DataFingerprint of an app's person.
-func (n *Namespace) Fingerprint() string { return n.root.share.DataFingerprint() }
+func (n *Namespace) Fingerprint() string {
+	var mounts []meta.Share
+	for _, mount := range n.mounts {
+		mounts = append(mounts, mount.share)
+	}
+	return n.root.share.DataFingerprint(mounts...)
+}
 
 // person returns the record of an app's person. That of n.root has the name of the app instead of theirs.
 func (n *Namespace) person() meta.Share {
