@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -241,6 +242,7 @@ func (h *appHome) addDesktop(name string) *appDesktop {
 	d.signIn(h.server)
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: h.address})
 	forward.Transport = &http.Transport{DisableKeepAlives: true} // The server is often restarted.
+	forward.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	forward.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
 	forward.ModifyResponse = func(response *http.Response) error {
 		r := response.Request
@@ -314,6 +316,8 @@ func (d *appDesktop) trySync(ctx context.Context) error {
 		return err
 	}
 	defer log.Close()
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
 	args := slices.Concat(d.h.command[1:], []string{"--non-interactive", "-u", d.login.User, "-p", d.login.Password, d.dir, d.proxy.URL})
 	client := exec.CommandContext(ctx, d.h.command[0], args...)
 	client.Env = []string{
@@ -325,7 +329,8 @@ func (d *appDesktop) trySync(ctx context.Context) error {
 	client.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // The command may be a script.
 	client.Cancel = func() error { return syscall.Kill(-client.Process.Pid, syscall.SIGKILL) }
 	if err := client.Run(); err != nil {
-		return fmt.Errorf("sync %s: %w", d.name, err)
+		output, _ := os.ReadFile(log.Name()) // It only adds to the message.
+		return fmt.Errorf("sync %s: %w: %.300s", d.name, err, lastLine(string(output)))
 	}
 	return nil
 }
