@@ -322,3 +322,24 @@ func TestNextcloudClientCannotEmptyAMount(t *testing.T) {
 		})
 	}
 }
+
+// The server refuses to move a mount, but the client must keep what its user has saved in the moved directory.
+func TestNextcloudClientKeepsEditsInADraggedMount(t *testing.T) {
+	h := newFurnishedAppHome(t, 10*time.Minute)
+	d := h.desktops[0]
+	want := h.converge()
+	d.move("docs", "new/docs")
+	d.write("new/docs/plan.txt", "edited")
+	d.write("new/docs/2026/added.txt", "added")
+	for range 3 {
+		d.syncDespiteErrors()
+		expectContents(t, d.name, d.files(), []string{"edited", "added"})
+	}
+	files := h.converge()
+	expectContents(t, d.name, d.files(), []string{"edited", "added"})
+	for path := range want {
+		if files[path] == "" {
+			t.Errorf("the folder has lost %s", path)
+		}
+	}
+}
