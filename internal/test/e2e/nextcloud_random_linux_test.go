@@ -27,7 +27,7 @@ import (
 // TestNextcloudRandom has two of Nextcloud's clients, a laptop and a browser change one folder. Races, in which a
 // process is killed, alternate with accidents. After each:
 //   - all disks have the same files;
-//   - a content that nobody has overwritten or deleted is among those, or after a race at least in history;
+//   - a content that nobody has overwritten or deleted is among those, or in the cases that check describes, in history;
 //   - a content that has reached the server is among those or in history.
 //
 // A case has three of the accidents, or all with LOCKSTEP_LONG. LOCKSTEP_SEED reproduces the random choices, but not
@@ -62,6 +62,8 @@ type appStorm struct {
 	token string
 	// saves has each content that must not be lost. All contents differ.
 	saves map[string]*stormSave
+	// hasDeletedDirectory is true if a desktop has deleted a directory since the last check.
+	hasDeletedDirectory bool
 	// revisions has what each revision saved, by the revision's hash.
 	revisions map[string][]api.PathChange
 }
@@ -218,6 +220,9 @@ func (s *appStorm) changeIn(root, by string) {
 				s.noteReplaced(content, by)
 			}
 		}
+		if _, isFile := files[target]; !isFile && by != "laptop" {
+			s.hasDeletedDirectory = true
+		}
 		must(s.t, os.RemoveAll(filepath.Join(root, target)))
 		return
 	}
@@ -320,8 +325,11 @@ func (s *appStorm) forgetWhatOnlyTheServerHad() {
 }
 
 // check waits until all disks agree, and then looks for each saved content. A client deletes without a precondition, so
-// unless people have taken turns, it may have deleted what someone had just saved.
+// unless people have taken turns, it may have deleted what someone had just saved. Newer clients also delete a directory
+// together with what others have saved in it meanwhile. Such contents need only be in history.
 func (s *appStorm) check(tookTurns bool) {
+	isHistoryEnough := !tookTurns || s.hasDeletedDirectory
+	s.hasDeletedDirectory = false
 	files := s.converge()
 	history := s.history()
 	for _, content := range slices.Sorted(maps.Keys(s.saves)) {
@@ -330,7 +338,7 @@ func (s *appStorm) check(tookTurns bool) {
 		version, isInHistory := history[hexSum([]byte(content))]
 		switch {
 		case isCurrent:
-		case !save.isReplaced && tookTurns:
+		case !save.isReplaced && !isHistoryEnough:
 			s.t.Errorf("nobody has replaced %.20q, but it is gone; history has it as %q", content, version)
 		case isInHistory:
 			if got := lockstep(s.t, s.ctx, s.server, 0, "cat", version).Stdout; got != content {
