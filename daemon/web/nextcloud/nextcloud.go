@@ -92,6 +92,9 @@ func status(w http.ResponseWriter, _ *http.Request) {
 }
 
 // capabilities is the same for everyone. Within each group that it names, Android's app requires all of these keys.
+//
+// It leaves out uploadConflictFiles, so the desktop client keeps its conflict copies to itself. Otherwise two computers
+// of one person make copies with the same name after a recovery, and the second then crashes or never finishes a sync.
 func capabilities(w http.ResponseWriter, r *http.Request) {
 	succeed(w, r, object{
 		"version": object{"major": majorVersion, "minor": 0, "micro": 0, "string": version, "edition": "", "extendedSupport": true},
@@ -99,9 +102,6 @@ func capabilities(w http.ResponseWriter, r *http.Request) {
 			"core":  object{"pollinterval": 60, "webdav-root": "remote.php/webdav"},
 			"dav":   object{"chunking": "1.0"},
 			"files": object{"bigfilechunking": true},
-			// Otherwise the desktop client keeps the losing side of a conflict only on its own disk. After a recovery,
-			// that is each edit that the server has forgotten.
-			"uploadConflictFiles": true,
 			"files_sharing": object{
 				"api_enabled": true, "resharing": true, "default_permissions": readOnly | mayShare, "group_sharing": false,
 				"public": object{

@@ -264,7 +264,7 @@ func TestNextcloudClientDeletesNothing(t *testing.T) {
 
 			files := h.converge()
 			for _, d := range h.desktops {
-				shared = append(shared, drafts[d])
+				expectContents(t, d.name, d.files(), []string{drafts[d]}) // An edit that was forgotten is now a conflict copy.
 			}
 			expectContents(t, "the folder", files, append(shared, "the first plan.txt", "the first 2026/oslo/notes.txt"))
 			expectContents(t, "the own folder", h.ownFiles(), own)

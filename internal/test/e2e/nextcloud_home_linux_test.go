@@ -156,6 +156,13 @@ func (f fileTexts) has(content string) bool {
 	return slices.Contains(slices.Collect(maps.Values(f)), content)
 }
 
+// synced leaves out the client's own conflict copies, which it does not send.
+func (f fileTexts) synced() fileTexts {
+	synced := maps.Clone(f)
+	maps.DeleteFunc(synced, func(path, _ string) bool { return strings.Contains(path, "(conflicted copy") })
+	return synced
+}
+
 func (f fileTexts) paths() []string { return slices.Sorted(maps.Keys(f)) }
 
 // compare describes each path in which got differs from f. It returns nil if there is none.
@@ -205,7 +212,7 @@ func (h *appHome) converge() (files fileTexts) {
 		files = readTexts(h.t, h.server.Tree)
 		problems = append(problems, files.compare(machines[0].Name, readTexts(h.t, machines[0].Tree)))
 		for _, d := range h.desktops {
-			problems = append(problems, files.compare(d.name, readTexts(h.t, d.mount())))
+			problems = append(problems, files.compare(d.name, readTexts(h.t, d.mount()).synced()))
 		}
 		return errors.Join(problems...)
 	}))

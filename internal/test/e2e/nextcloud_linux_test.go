@@ -39,7 +39,7 @@ func (d *appDesktop) expectSame() fileTexts {
 	d.h.t.Helper()
 	d.h.run(d.h.server, "wait")
 	files := readTexts(d.h.t, d.h.server.Tree)
-	must(d.h.t, files.compare(d.name, readTexts(d.h.t, d.mount())))
+	must(d.h.t, files.compare(d.name, readTexts(d.h.t, d.mount()).synced()))
 	return files
 }
 
@@ -113,8 +113,8 @@ func checkAppKeepsBothEdits(t *testing.T, h *appHome, d *appDesktop) {
 	d.write("docs/e+f.txt", "from the desktop")
 	h.save(h.server, "e+f.txt", "from the machine")
 	d.sync()
-	d.sync() // This sends the conflict copy.
-	if files := d.expectSame(); !files.has("from the desktop") || !files.has("from the machine") {
+	d.expectSame()
+	if files := d.files(); !files.has("from the desktop") || !files.has("from the machine") {
 		t.Errorf("an edit is missing from %q", files)
 	}
 }

@@ -26,9 +26,9 @@ import (
 
 // TestNextcloudRandom has two of Nextcloud's clients, a laptop and a browser change one folder. Races, in which a
 // process is killed, alternate with accidents. After each:
-//   - all disks have the same files;
-//   - a content that nobody has overwritten or deleted is among those, or in the cases that check describes, in history;
-//   - a content that has reached the server is among those or in history.
+//   - all disks have the same files, apart from the clients' own conflict copies;
+//   - a content that nobody has overwritten or deleted is on a disk, or in the cases that check describes, in history;
+//   - a content that has reached the server is on a disk or in history.
 //
 // A case has three of the accidents, or all with LOCKSTEP_LONG. LOCKSTEP_SEED reproduces the random choices, but not
 // their timing.
@@ -199,8 +199,8 @@ func (s *appStorm) changeIn(root, by string) {
 	files := readTexts(s.t, root)
 	target := s.newPath()
 	action := s.rnd.IntN(10)
-	if len(files) > 0 && action >= 3 {
-		target = pickOne(s.rnd, files.paths())
+	if paths := files.synced().paths(); len(paths) > 0 && action >= 3 {
+		target = pickOne(s.rnd, paths)
 	}
 	if action < 6 {
 		content := s.newContent(by)
@@ -332,13 +332,19 @@ func (s *appStorm) check(tookTurns bool) {
 	s.hasDeletedDirectory = false
 	files := s.converge()
 	history := s.history()
+	pc, mac := s.desktops[0].files(), s.desktops[1].files()
 	for _, content := range slices.Sorted(maps.Keys(s.saves)) {
 		save := s.saves[content]
 		isCurrent := files.has(content)
+		isOnDesktop := pc.has(content) || mac.has(content)
 		version, isInHistory := history[hexSum([]byte(content))]
 		switch {
 		case isCurrent:
-		case !save.isReplaced && !isHistoryEnough:
+		case !isInHistory && isOnDesktop: // It is in one of a client's conflict copies.
+			save.hasArrived = false
+			save.isForgotten = true
+			continue
+		case !save.isReplaced && !isHistoryEnough && !isOnDesktop:
 			s.t.Errorf("nobody has replaced %.20q, but it is gone; history has it as %q", content, version)
 		case isInHistory:
 			if got := lockstep(s.t, s.ctx, s.server, 0, "cat", version).Stdout; got != content {
