@@ -62,7 +62,7 @@ type appStorm struct {
 	token string
 	// saves has each content that must not be lost. All contents differ.
 	saves map[string]*stormSave
-	// hasDeletedDirectory is true if a desktop has deleted a directory since the last check.
+	// hasDeletedDirectory is true if someone has deleted a directory since the last check.
 	hasDeletedDirectory bool
 	// revisions has what each revision saved, by the revision's hash.
 	revisions map[string][]api.PathChange
@@ -76,6 +76,8 @@ type stormSave struct {
 	hasArrived bool
 	// isForgotten is true if the server may have lost the content after that, so that only a disk has it.
 	isForgotten bool
+	// isConflictCopy is true once a client has put the content into a conflict copy, which it does not send.
+	isConflictCopy bool
 	// isChecked is true once it has passed a check. It is then older than any later snapshot or backup.
 	isChecked bool
 }
@@ -121,6 +123,7 @@ func (s *appStorm) race() {
 			killClient()
 		}
 		syncs.Wait()
+		s.noteConflictCopies()
 		killClient()
 	}
 }
@@ -156,6 +159,19 @@ func (s *appStorm) takeTurns() {
 func (s *appStorm) sync(d *appDesktop) {
 	s.t.Log("sync", d.name)
 	d.syncDespiteErrors()
+	s.noteConflictCopies()
+}
+
+func (s *appStorm) noteConflictCopies() {
+	for _, d := range s.desktops {
+		files := d.files()
+		synced := files.synced()
+		for _, content := range files {
+			if save := s.saves[content]; save != nil && !synced.has(content) {
+				save.isConflictCopy = true
+			}
+		}
+	}
 }
 
 // settle waits until the laptop has exchanged its changes with the server, if the accident allows that.
@@ -220,7 +236,7 @@ func (s *appStorm) changeIn(root, by string) {
 				s.noteReplaced(content, by)
 			}
 		}
-		if _, isFile := files[target]; !isFile && by != "laptop" {
+		if _, isFile := files[target]; !isFile {
 			s.hasDeletedDirectory = true
 		}
 		must(s.t, os.RemoveAll(filepath.Join(root, target)))
@@ -329,8 +345,8 @@ func (s *appStorm) forgetWhatOnlyTheServerHad() {
 // together with what others have saved in it meanwhile. Such contents need only be in history.
 func (s *appStorm) check(tookTurns bool) {
 	isHistoryEnough := !tookTurns || s.hasDeletedDirectory
-	s.hasDeletedDirectory = false
 	files := s.converge()
+	s.noteConflictCopies()
 	history := s.history()
 	pc, mac := s.desktops[0].files(), s.desktops[1].files()
 	for _, content := range slices.Sorted(maps.Keys(s.saves)) {
@@ -344,6 +360,8 @@ func (s *appStorm) check(tookTurns bool) {
 			save.hasArrived = false
 			save.isForgotten = true
 			continue
+		case !isInHistory && save.isConflictCopy && s.hasDeletedDirectory: // A client deletes those with their directory.
+			delete(s.saves, content)
 		case !save.isReplaced && !isHistoryEnough && !isOnDesktop:
 			s.t.Errorf("nobody has replaced %.20q, but it is gone; history has it as %q", content, version)
 		case isInHistory:
@@ -357,6 +375,7 @@ func (s *appStorm) check(tookTurns bool) {
 		}
 		*save = stormSave{by: save.by, isReplaced: !isCurrent, hasArrived: true, isChecked: true}
 	}
+	s.hasDeletedDirectory = false
 	if s.t.Failed() {
 		s.t.FailNow()
 	}
