@@ -117,7 +117,8 @@ func (r Resender) planRemovals(ctx context.Context) (removals []command.CommitCm
 		if err != nil {
 			return nil, false, err
 		}
-		if !isKnown || len(lost) > 0 && hasSuspendedMount(shares) {
+		mustWait := len(lost) > 0 && hasSuspendedMount(shares)
+		if !isKnown || mustWait {
 			isComplete = false
 			continue
 		}
@@ -157,7 +158,8 @@ func (r Resender) lostFiles(ctx context.Context, v *meta.FolderView) (lost []ent
 	}
 	for _, c := range current {
 		isNowhere, err := r.Search.IsNowhere(ctx, v.ID(), c)
-		if err != nil || isNowhere && !r.Search.CanAskAll(v.ID()) {
+		mayBeElsewhere := isNowhere && !r.Search.CanAskAll(v.ID())
+		if err != nil || mayBeElsewhere {
 			return nil, false, context.Cause(ctx)
 		}
 		if isNowhere {

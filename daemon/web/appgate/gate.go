@@ -68,7 +68,7 @@ type Gate struct {
 }
 
 // New returns a closed Gate.
-func New(opts Options) *Gate { return &Gate{opts: opts} }
+func New(opts Options) *Gate { return &Gate{opts: opts, phase: starting} }
 
 // IsOpen reports whether apps may be served now. It does not block.
 func (g *Gate) IsOpen() bool {

@@ -54,8 +54,10 @@ func Register(mux *http.ServeMux, admit Admit) {
 
 // Owns reports whether a URL path belongs to the endpoints that Register adds.
 func Owns(path string) bool {
-	isSignIn := strings.HasPrefix(path, SignInPath)
-	return path == "/status.php" || strings.HasPrefix(path, "/ocs/") || (strings.HasPrefix(path, "/index.php/") && !isSignIn)
+	if strings.HasPrefix(path, SignInPath) {
+		return false
+	}
+	return path == "/status.php" || strings.HasPrefix(path, "/ocs/") || strings.HasPrefix(path, "/index.php/")
 }
 
 // SignInPath is where an app begins to sign in through a browser, by Nextcloud's login flow v2.
