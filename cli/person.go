@@ -102,8 +102,8 @@ func runPersonAdd(ctx context.Context, a *app, r api.PersonAddRequest) error {
 	var sb strings.Builder
 	say := func(format string, args ...any) { output.Wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	say("added %s, with the private folder %s", shareLabel(added.Name, added.Label), added.Own.Name)
-	say("no other person can see that folder, and your machines do not show its files; " +
-		"it is not encrypted, so whoever has one of your machines can still open it on purpose")
+	say("no other person can see that folder, and your machines show its files only if you ask for that folder; " +
+		"it is not encrypted, so whoever has one of your machines can do that")
 	if len(added.Folders) > 0 {
 		say("they also have %s, including old versions and deleted files", personFoldersLabel(added.Folders))
 	}

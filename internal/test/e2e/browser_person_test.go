@@ -302,6 +302,7 @@ func TestBrowserConnectsAnApp(t *testing.T) {
 	}](t, phone.call(begin))
 	pc := phone.anotherPhone()
 	pc.open(flow.Login)
+	pc.see("To connect your app")
 	pc.fill("Pairing code", decode[api.Pairing](t, pc.run("device", "add", "browser", "--person", "sam", "--json")).Code)
 	pc.click("Pair this device")
 	pc.see("If someone sent you this page, cancel")
@@ -325,4 +326,33 @@ func TestBrowserConnectsAnApp(t *testing.T) {
 	pc.see("a+b 100%.txt")
 	pc.see("sam.work-pc")
 	pc.inspect("connect-versions")
+}
+
+// An app has renamed one file and deleted the rest. Getting those back must not take back the rename, or later work.
+func TestBrowserPersonRecoversOnlyTheDeletedFiles(t *testing.T) {
+	ctx := testContext(t, 5*time.Minute)
+	b := newBrowser(t, ctx)
+	b.do(chromedp.EmulateViewport(375, 800))
+	phone := appTest{b, newLinkOwner(t, ctx, householdFiles()).node, 375}
+	phone.run("machine", "set", phone.node.Name, "server=true")
+	phone.open(decode[api.AddedPerson](t, phone.run("person", "add", "Sam", "--json")).Pairing.URL)
+	phone.click("Pair this device")
+	phone.see("Private")
+	phone.mustChange(`{"folder": "sam", "action": "mkdir", "path": "taxes"}`)
+	for i := range 24 {
+		phone.mustChange(fmt.Sprintf(`{"folder": "sam", "action": "save", "path": "taxes/%d.txt", "text": "%[1]d"}`, i))
+	}
+	phone.mustChange(`{"folder": "sam", "action": "rename", "from": "taxes/0.txt", "path": "kept.txt"}`)
+	phone.mustChange(`{"folder": "sam", "action": "remove", "path": "taxes"}`)
+	phone.mustChange(`{"folder": "sam", "action": "save", "path": "later.txt", "text": "work"}`)
+	phone.see("Undo everything since")
+	phone.inspect("person-mixed-change")
+	phone.click("Put deleted files back")
+	phone.see("The files are back")
+	got := phone.run("ls", "-R", "sam:")
+	for _, name := range []string{"kept.txt", "later.txt", "taxes/23.txt"} {
+		if !strings.Contains(got, name) {
+			t.Errorf("%s is missing from %s", name, got)
+		}
+	}
 }

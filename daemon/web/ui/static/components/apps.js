@@ -30,7 +30,8 @@ export const SystemField = (props) =>
  * @param {{address?: string, children?: Children}} props
  */
 export function ComputerSteps({ address, children }) {
-  const signIn = "A browser opens. If it asks for a pairing code, get one here with Add a device. Then choose Connect.";
+  const signIn = `A browser opens. Choose Connect there. If it first asks for a pairing code, close this dialog and choose
+    Add a device. That browser and the program then both appear in your list of devices.`;
   return html`<ol class="steps">
     <li>On the computer, install the free program <strong>Nextcloud Files</strong>, from nextcloud.com/install.</li>
     <li>Choose <strong>Log in</strong>, and enter this address:<${Command} text=${address} /></li>
@@ -63,10 +64,10 @@ function AndroidSteps({ link = "" }) {
   return html`<ol class="steps">
       <li>Install the free app <strong>Nextcloud</strong>, from Google Play or F-Droid.</li>
       <li>
-        Tap <strong>Log in</strong> and the QR symbol, and scan this.
-        <${QRCode} text=${link} alt="QR code that signs the app in" />
-        <p>If you are on that phone now:</p>
+        <p>If you are on that phone now, tap this:</p>
         <a class="button" href=${link}>Open the app</a>
+        <p>Otherwise, tap <strong>Log in</strong> and the QR symbol in the app, and scan this code.</p>
+        <${QRCode} text=${link} alt="QR code that signs the app in" />
       </li>
       <li>In the app’s menu, turn on <strong>Auto upload</strong> for the camera.</li>
     </ol>

@@ -20,10 +20,13 @@ function MassChange({ alert }) {
     await call("alerts/dismiss", { ids: [id] });
     setDismissed(true);
   }
-  // Recovering deleted files loses nothing. A rollback also removes newer files, so it needs a preview.
-  const putBack = () =>
-    only_deleted ? recoverSince(folder, time) : openDialog(RollbackDialog, { folder, to: revision });
-  const actions = html`<${Button} class="primary" action=${putBack}>Put the files back<//>
+  // Recovering deleted files loses nothing. A rollback also takes back later work, so it is never the first choice.
+  const putBack = () => recoverSince(folder, time);
+  const rollBack = () => openDialog(RollbackDialog, { folder, to: revision });
+  const actions = html`<${Button} class="primary" action=${putBack}
+      >${only_deleted ? "Put the files back" : "Put deleted files back"}<//
+    >
+    ${!only_deleted && html`<${Button} action=${rollBack}>Undo everything since…<//>`}
     <${Button} aria-label="Dismiss alert" action=${dismiss}>Dismiss<//>`;
   return html`<${Notice} tone="warn" actions=${actions}>
     <strong>${massChangeText(alert)}.</strong>

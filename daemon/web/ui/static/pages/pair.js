@@ -6,6 +6,7 @@ import { mustInstallFirst } from "../components/install.js";
 import { Doorway, DraftWarning, forgetWork } from "../components/shell.js";
 import { call, keepToken, token } from "../lib/api.js";
 import { useLoad, useStore } from "../lib/hooks.js";
+import { route } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
 
 /** @param {string} text a code, or a link that contains one */
@@ -74,8 +75,10 @@ function InstallFirst({ code, skip }) {
 /** CodeForm pairs with a typed or pasted code. */
 export function CodeForm() {
   const [text, setText] = useState("");
+  const isForApp = useStore(route).page === "connect";
   return html`<${Form} submit="Pair this device" action=${() => redeem(text)}>
     <h1>Your files on this device</h1>
+    ${isForApp && html`<p>To connect your app, first pair this browser.</p>`}
     <${Field}
       label="Pairing code"
       autocomplete="one-time-code"
