@@ -92,7 +92,15 @@ func (s harmSearch) isHarmed(file entry.ID) bool {
 			lastGood = x
 		}
 	}
-	return harmed
+	return harmed && !s.hasStandIn(file)
+}
+
+// hasStandIn reports whether another entry now has the place and the content that a file had before the rewrite. That is
+// how a person's rollback takes back a rename.
+func (s harmSearch) hasStandIn(file entry.ID) bool {
+	original := s.tree.At(file, s.alert.base())
+	occupant, isOccupied := s.tree.ChildAt(original.Location, s.head)
+	return isOccupied && fateOf(versionOf(original), versionOf(s.tree.At(occupant, s.head))) == intact
 }
 
 // versionsSinceBase returns a file's versions after the revision before the rewrite, oldest first.

@@ -121,3 +121,16 @@ func TestPruningARewriteUndoesNothing(t *testing.T) {
 	w.rollback("", 1)
 	w.expectDecisions()
 }
+
+// A person's rollback takes back a rename with a new entry, which has the old name and content.
+func TestCopyInTheOldPlaceUndoesARewrite(t *testing.T) {
+	w := newWorld(t)
+	w.open()
+	w.CommitNow(append(each(1, 35, "put d/# encrypted"), "mv d/0 d/renamed")...)
+	w.expectDecisions(reason.FilesRewritten.Code())
+	w.Now = w.Now.Add(time.Hour)
+	w.putBack(1, 35)
+	w.expectDecisions(reason.FilesRewritten.Code())
+	w.CommitNow("put d/0 original", "del d/renamed")
+	w.expectDecisions()
+}
