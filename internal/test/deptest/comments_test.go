@@ -17,8 +17,8 @@ var foreignNames = slices.Concat(
 	// Products, protocols and units.
 	strings.Fields("macOS OpenRC OpenWrt PowerShell JavaScript CockroachDB MinIO"),
 	strings.Fields("exFAT FastCDC MessagePack WebRTC gRPC YCbCr TiB"),
-	// Settings of systemd, and a function of JavaScript.
-	strings.Fields("ProtectSystem PrivateTmp encodeURIComponent"),
+	// Settings of systemd and Nextcloud, and a function of JavaScript.
+	strings.Fields("ProtectSystem PrivateTmp uploadConflictFiles encodeURIComponent"),
 	// Patterns in which a letter stands for any name or digit.
 	strings.Fields("newXCommand runX x.String xNN"),
 )
