@@ -265,6 +265,9 @@ func (h *appHome) addDesktop(name string) *appDesktop {
 		if isCut {
 			panic(http.ErrAbortHandler)
 		}
+		// Otherwise starting the response closes the request's body. If the proxy has yet to read the end of that, it
+		// drops its connection to the server, and cuts the response short.
+		_ = http.NewResponseController(w).EnableFullDuplex() // This server supports it.
 		forward.ServeHTTP(w, r)
 	}))
 	h.t.Cleanup(d.proxy.Close)
