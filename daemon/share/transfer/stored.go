@@ -39,10 +39,12 @@ func (r *Receiver) Begin(ctx context.Context, share meta.Share) (*StoredSave, er
 	if err := g.turn.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
-	defer g.turn.Release(1)
+	previous := g.proposed
+	g.turn.Release(1)
 	// Wait until the share's previous proposal has been applied. Otherwise a client that keeps hanging up and retrying
-	// could fill the queue of proposals.
-	if err := r.opts.Proposer.WaitApplied(ctx, g.proposed); err != nil {
+	// could fill the queue of proposals. Do not hold the turn meanwhile: the share's other saves need it to propose, and
+	// could otherwise not be committed together.
+	if err := r.opts.Proposer.WaitApplied(ctx, previous); err != nil {
 		return nil, err
 	}
 	return save, nil
