@@ -242,6 +242,16 @@ func TestOthersSavesAreBroughtOnlyWithTheirContent(t *testing.T) {
 // The shares of the person sam: her own folder, the household's folder, and an app.
 var samID, grantID, appID = command.ShareID{1}, command.ShareID{2}, command.ShareID{3}
 
+// newHouseholdWithSam has sam in both histories. Anna's machine keeps the folder without a directory.
+func newHouseholdWithSam(t *testing.T) *household {
+	h := newHousehold(t)
+	h.unsync()
+	h.keepOn(h.anna)
+	addSam(h.old)
+	addSam(h.members)
+	return h
+}
+
 func addSam(fx *historytest.Fixture) {
 	own := id.Folder{1}
 	fx.DoInCluster(command.FolderCmd{Op: command.FolderCreate, ID: own, Name: "sam"})
@@ -255,9 +265,12 @@ func giveFolder(fx *historytest.Fixture, share command.ShareID) {
 	})
 }
 
-func addApp(fx *historytest.Fixture) {
+func addApp(fx *historytest.Fixture) { addAppWith(fx, command.ShareID{}) }
+
+// addAppWith adds the app at the request of one of sam's devices, or of a machine if device is zero.
+func addAppWith(fx *historytest.Fixture, device command.ShareID) {
 	fx.DoInCluster(command.ShareCmd{
-		Op: command.PersonAddDevice, ID: appID, Invitation: id.Digest{3}, Person: samID,
+		Op: command.PersonAddDevice, ID: appID, Invitation: id.Digest{3}, Person: samID, By: device,
 		Kind: command.ShareApp, Name: "sam.app",
 	})
 }
@@ -319,11 +332,7 @@ func TestUploadsOfPeople(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			h := newHousehold(t)
-			h.unsync()
-			h.keepOn(h.anna)
-			addSam(h.old)
-			addSam(h.members)
+			h := newHouseholdWithSam(t)
 			addApp(h.old)
 			h.upload("photo")
 			c.arrange(h)
@@ -343,18 +352,11 @@ func TestUploadsOfPeople(t *testing.T) {
 func TestUploadsThroughALostPhoneAreNotBrought(t *testing.T) {
 	phoneID, code := command.ShareID{5}, id.Digest{5}
 	addPhone := func(fx *historytest.Fixture) {
-		addSam(fx)
 		fx.DoInCluster(command.ShareCmd{
 			Op: command.PersonAddDevice, ID: phoneID, Invitation: code, Person: samID,
 			Kind: command.ShareBrowser, Name: "sam.phone",
 		})
 		fx.DoInCluster(command.ShareCmd{Op: command.DevicePair, Kind: command.ShareDevice, Invitation: code, Secret: id.Digest{6}})
-	}
-	addAppWithPhone := func(fx *historytest.Fixture) {
-		fx.DoInCluster(command.ShareCmd{
-			Op: command.PersonAddDevice, ID: appID, Invitation: id.Digest{3}, Person: samID, By: phoneID,
-			Kind: command.ShareApp, Name: "sam.app",
-		})
 	}
 	cases := map[string]struct {
 		clusterKnowsApp, isLost, isReplaced bool
@@ -367,15 +369,13 @@ func TestUploadsThroughALostPhoneAreNotBrought(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			h := newHousehold(t)
-			h.unsync()
-			h.keepOn(h.anna)
+			h := newHouseholdWithSam(t)
 			addPhone(h.old)
 			addPhone(h.members)
-			addAppWithPhone(h.old)
+			addAppWith(h.old, phoneID)
 			h.upload("photo")
 			if c.clusterKnowsApp {
-				addAppWithPhone(h.members)
+				addAppWith(h.members, phoneID)
 			}
 			if c.isReplaced {
 				revoke(h.old, phoneID)

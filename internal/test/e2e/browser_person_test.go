@@ -11,6 +11,26 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
+// newPhoneWithServer starts a server, and a browser of a phone's size that is not paired yet. limit is for the whole test.
+func newPhoneWithServer(t *testing.T, limit time.Duration) appTest {
+	ctx := testContext(t, limit)
+	b := newBrowser(t, ctx)
+	b.do(chromedp.EmulateViewport(375, 800))
+	phone := appTest{b, newLinkOwner(t, ctx, householdFiles()).node, 375}
+	phone.run("machine", "set", phone.node.Name, "server=true")
+	return phone
+}
+
+// pairAsSam adds the person Sam with the given flags of "person add", and makes the browser her first device.
+func (a appTest) pairAsSam(flags ...string) api.AddedPerson {
+	a.t.Helper()
+	sam := decode[api.AddedPerson](a.t, a.run(append([]string{"person", "add", "Sam", "--json"}, flags...)...))
+	a.open(sam.Pairing.URL)
+	a.click("Pair this device")
+	a.see("Private")
+	return sam
+}
+
 // anotherPhone returns a second browser for the same machine.
 func (a appTest) anotherPhone() appTest {
 	b := newBrowser(a.t, testContext(a.t, 10*time.Minute))
@@ -59,14 +79,8 @@ func (a appTest) makeLink(file, name string) string {
 }
 
 func TestBrowserPersonLooksAfterThemselves(t *testing.T) {
-	ctx := testContext(t, 10*time.Minute)
-	b := newBrowser(t, ctx)
-	b.do(chromedp.EmulateViewport(375, 800))
-	phone := appTest{b, newLinkOwner(t, ctx, householdFiles()).node, 375}
-	phone.run("machine", "set", phone.node.Name, "server=true")
-	sam := decode[api.AddedPerson](t, phone.run("person", "add", "Sam", "--limit", "100kB", "--json"))
-	phone.open(sam.Pairing.URL)
-	phone.click("Pair this device")
+	phone := newPhoneWithServer(t, 10*time.Minute)
+	sam := phone.pairAsSam("--limit", "100kB")
 	phone.see("Private · 0 B of 100 kB")
 	phone.chooseFiles(map[string]string{"large.txt": strings.Repeat("x", 200_000)})
 	phone.see("Your folder is full")
@@ -206,14 +220,8 @@ func TestBrowserPersonLooksAfterThemselves(t *testing.T) {
 
 // A selection is deleted in one revision for each file. One Undo takes them all back, at once or later on Home.
 func TestBrowserPersonUndoesDeletingASelection(t *testing.T) {
-	ctx := testContext(t, 5*time.Minute)
-	b := newBrowser(t, ctx)
-	b.do(chromedp.EmulateViewport(375, 800))
-	phone := appTest{b, newLinkOwner(t, ctx, householdFiles()).node, 375}
-	phone.run("machine", "set", phone.node.Name, "server=true")
-	phone.open(decode[api.AddedPerson](t, phone.run("person", "add", "Sam", "--json")).Pairing.URL)
-	phone.click("Pair this device")
-	phone.see("Private")
+	phone := newPhoneWithServer(t, 5*time.Minute)
+	phone.pairAsSam()
 	var selection []string
 	for i := range 6 {
 		phone.mustChange(fmt.Sprintf(`{"folder": "sam", "action": "save", "path": "note%d.txt", "text": "%[1]d"}`, i))
@@ -246,14 +254,8 @@ func TestBrowserPersonUndoesDeletingASelection(t *testing.T) {
 
 // The thief makes a link, and removes the stolen phone so that nobody can report it.
 func TestBrowserPersonReportsAPhoneThatTheThiefRemoved(t *testing.T) {
-	ctx := testContext(t, 5*time.Minute)
-	b := newBrowser(t, ctx)
-	b.do(chromedp.EmulateViewport(375, 800))
-	stolen := appTest{b, newLinkOwner(t, ctx, householdFiles()).node, 375}
-	stolen.run("machine", "set", stolen.node.Name, "server=true")
-	stolen.open(decode[api.AddedPerson](t, stolen.run("person", "add", "Sam", "--json")).Pairing.URL)
-	stolen.click("Pair this device")
-	stolen.see("Private")
+	stolen := newPhoneWithServer(t, 5*time.Minute)
+	stolen.pairAsSam()
 	made := stolen.request("share/link", `{"target": {"folder": "sam"}, "name": "Holiday"}`)
 	link := decode[api.ShareLink](t, strings.TrimPrefix(made, "200 ")).URL
 	stolen.request("device/rm", `{"name": "phone"}`)
@@ -274,15 +276,8 @@ func TestBrowserPersonReportsAPhoneThatTheThiefRemoved(t *testing.T) {
 
 // The computer's browser has never been used with Lockstep when the app opens it.
 func TestBrowserConnectsAnApp(t *testing.T) {
-	ctx := testContext(t, 5*time.Minute)
-	b := newBrowser(t, ctx)
-	b.do(chromedp.EmulateViewport(375, 800))
-	phone := appTest{b, newLinkOwner(t, ctx, householdFiles()).node, 375}
-	phone.run("machine", "set", phone.node.Name, "server=true")
-	sam := decode[api.AddedPerson](t, phone.run("person", "add", "Sam", "--write", folderName, "--json"))
-	phone.open(sam.Pairing.URL)
-	phone.click("Pair this device")
-	phone.see("Private")
+	phone := newPhoneWithServer(t, 5*time.Minute)
+	sam := phone.pairAsSam("--write", folderName)
 	phone.goTo("Devices")
 	phone.click("Connect an app")
 	phone.see("Nextcloud Files")
@@ -330,14 +325,8 @@ func TestBrowserConnectsAnApp(t *testing.T) {
 
 // An app has renamed one file and deleted the rest. Getting those back must not take back the rename, or later work.
 func TestBrowserPersonRecoversOnlyTheDeletedFiles(t *testing.T) {
-	ctx := testContext(t, 5*time.Minute)
-	b := newBrowser(t, ctx)
-	b.do(chromedp.EmulateViewport(375, 800))
-	phone := appTest{b, newLinkOwner(t, ctx, householdFiles()).node, 375}
-	phone.run("machine", "set", phone.node.Name, "server=true")
-	phone.open(decode[api.AddedPerson](t, phone.run("person", "add", "Sam", "--json")).Pairing.URL)
-	phone.click("Pair this device")
-	phone.see("Private")
+	phone := newPhoneWithServer(t, 5*time.Minute)
+	phone.pairAsSam()
 	phone.mustChange(`{"folder": "sam", "action": "mkdir", "path": "taxes"}`)
 	for i := range 24 {
 		phone.mustChange(fmt.Sprintf(`{"folder": "sam", "action": "save", "path": "taxes/%d.txt", "text": "%[1]d"}`, i))

@@ -2,8 +2,6 @@ package e2e
 
 import (
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,7 +10,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
-	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // lostUploads is a household in which only Sam's computer has some files that history lists. Her app uploaded them
@@ -20,31 +17,19 @@ import (
 type lostUploads struct {
 	t              *testing.T
 	server, laptop linkOwner
-	origin         string
-	app            api.Pairing
-	// dir is what the app syncs, and files has the content that it must keep.
-	dir   string
+	app            *appDesktop
+	// files has the content that the app must keep.
 	files map[string]string
 }
 
 // loseUploads loses two files of Sam's own folder, and one of the shared folder.
 func loseUploads(t *testing.T) *lostUploads {
-	testutil.SkipUnlessExtended(t)
-	if _, err := exec.LookPath("nextcloudcmd"); err != nil {
-		t.Skip("nextcloudcmd is not installed; Debian has it in nextcloud-desktop-cmd")
-	}
-	ctx := testContext(t, 5*time.Minute)
-	nodes := startCluster(t, ctx, 2, withoutProxies).Nodes
+	h := newAppHome(t, 2, 5*time.Minute)
+	ctx, server := h.ctx, h.server
 	s := &lostUploads{
-		t: t, server: linkOwner{t, ctx, nodes[0]}, laptop: linkOwner{t, ctx, nodes[1]},
-		dir: t.TempDir(), files: make(map[string]string),
+		t: t, server: linkOwner{t, ctx, server}, laptop: linkOwner{t, ctx, h.laptop},
+		app: h.addDesktop("pc"), files: make(map[string]string),
 	}
-	server := s.server.node
-	s.server.expectWords(0, "machine set a server=true")
-	s.origin = s.server.serveBehindProxy("https://files.example")
-	s.server.expectWords(0, "person add sam --write docs")
-	s.app = decode[api.Pairing](t, lockstep(t, ctx, server, 0, "device", "add", "pc", "--person", "sam", "--app", "--json").Stdout)
-	s.sync()
 	s.write("untouched.txt", "before")
 	s.write("diary.txt", "before")
 	s.sync()
@@ -70,23 +55,15 @@ func loseUploads(t *testing.T) *lostUploads {
 // write saves a file on Sam's computer. It is too long to be stored in the metadata.
 func (s *lostUploads) write(path, version string) {
 	s.files[path] = strings.Repeat(path+version, 5000)
-	file := filepath.Join(s.dir, path)
-	must(s.t, os.MkdirAll(filepath.Dir(file), 0o700))
-	must(s.t, os.WriteFile(file, []byte(s.files[path]), 0o600))
+	s.app.write(path, s.files[path])
 }
 
 // sync runs the app until it succeeds, and checks that it has kept its files.
 func (s *lostUploads) sync() {
 	s.t.Helper()
-	home := s.t.TempDir()
-	must(s.t, harness.Until(s.server.ctx, "the app to sync", func() error {
-		cmd := exec.CommandContext(s.server.ctx, "nextcloudcmd", "--non-interactive", "--silent",
-			"-u", s.app.User, "-p", s.app.Password, s.dir, s.origin)
-		cmd.Env = append(os.Environ(), "HOME="+home)
-		return cmd.Run()
-	}))
+	must(s.t, harness.Until(s.server.ctx, "the app to sync", func() error { return s.app.trySync(s.server.ctx) }))
 	for path, want := range s.files {
-		if got, err := os.ReadFile(filepath.Join(s.dir, path)); string(got) != want {
+		if got, err := os.ReadFile(s.app.path(path)); string(got) != want {
 			s.t.Fatalf("the app's copy of %s is %.40q: %v", path, got, err)
 		}
 	}
@@ -128,7 +105,6 @@ func (s *lostUploads) checkSentAgain() {
 }
 
 func TestAppSendsLostContentAgain(t *testing.T) {
-	t.Parallel()
 	s := loseUploads(t)
 	ctx := s.server.ctx
 	for _, machine := range []linkOwner{s.server, s.laptop} {
