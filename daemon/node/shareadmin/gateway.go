@@ -243,10 +243,13 @@ func (s *Service) linkNames(action, written string, maker command.ShareID) (name
 		return generated, "", nil
 	}
 	name, label, err = s.names(action, written)
-	if maker != (command.ShareID{}) {
-		return generated, cmp.Or(label, name), err
+	if err != nil {
+		return "", "", err
 	}
-	return name, label, err
+	if maker != (command.ShareID{}) {
+		return generated, cmp.Or(label, name), nil
+	}
+	return name, label, nil
 }
 
 // linkCommand fills in the defaults of a link.

@@ -99,7 +99,10 @@ func (s *Session) describeAuthor(v *meta.View, author id.Node) (name, kind strin
 		return labelOf(share), "device", nil
 	}
 	names, err := v.NodeNames()
-	return cmp.Or(names[author], author.Short()), "other", err
+	if err != nil {
+		return "", "", err
+	}
+	return cmp.Or(names[author], author.Short()), "other", nil
 }
 
 // labelOf returns the name of a person or a device as it was typed, unless a compromised member has stored other text.
