@@ -101,7 +101,7 @@ func runPersonAdd(ctx context.Context, a *app, r api.PersonAddRequest) error {
 	}
 	var sb strings.Builder
 	say := func(format string, args ...any) { output.Wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
-	say("added %s, with the private folder %s", shareLabel(added.Name, added.Label), added.Own.Name)
+	say("added %s, with the private folder %s%s", shareLabel(added.Name, added.Label), added.Own.Name, ofUpTo(added.Limit))
 	say("no other person can see that folder, and your machines show its files only if you ask for that folder; " +
 		"it is not encrypted, so whoever has one of your machines can do that")
 	if len(added.Folders) > 0 {
@@ -113,6 +113,14 @@ func runPersonAdd(ctx context.Context, a *app, r api.PersonAddRequest) error {
 	}
 	fmt.Fprint(a.out.Stderr, explainWarnings(added.Warnings))
 	return err
+}
+
+// ofUpTo returns the words that follow the mention of an own folder with the given limit, which is 0 for none.
+func ofUpTo(limit int64) string {
+	if limit == 0 {
+		return ""
+	}
+	return " of up to " + output.Limit(limit)
 }
 
 func personFoldersLabel(folders []api.PersonFolder) string {
@@ -159,7 +167,7 @@ func printPeople(w io.Writer, people []api.Person) error {
 	for _, p := range people {
 		size := output.Size(int64(p.Bytes))
 		if p.Limit > 0 {
-			size += " of " + output.Size(p.Limit)
+			size = output.SizeOfLimit(int64(p.Bytes), p.Limit)
 		}
 		t.Add(shareLabel(p.Name, p.Label), p.Own.Name, size, fmt.Sprint(len(p.Devices)), fmt.Sprint(p.Links), personFoldersLabel(p.Folders))
 		for _, f := range append([]api.PersonFolder{p.Own}, p.Folders...) {
@@ -230,10 +238,7 @@ func runPersonSet(ctx context.Context, a *app, r api.PersonSetRequest) error {
 	if a.out.JSON {
 		return output.PrintJSON(a.out.Stdout, changed)
 	}
-	text := fmt.Sprintf("%s has their own folder", changed.Name)
-	if changed.Limit > 0 {
-		text += " of up to " + output.Size(changed.Limit)
-	}
+	text := fmt.Sprintf("%s has their own folder%s", changed.Name, ofUpTo(changed.Limit))
 	if len(changed.Folders) > 0 {
 		text += ", and " + personFoldersLabel(changed.Folders) + ", including old versions and deleted files"
 	}
