@@ -165,8 +165,11 @@ func mayRequest(device command.ShareKind, c command.ShareCmd, subject Share) boo
 	case command.PersonAddDevice:
 		return device == command.ShareBrowser
 	case command.ShareRevoke:
+		if device == command.ShareApp { // An app can only sign out. Reporting a loss would suspend other shares.
+			return subject.ID == c.By && !c.Lost
+		}
 		// Which folders a person has is not up to them.
-		return device == command.ShareBrowser && subject.Kind != command.SharePerson
+		return subject.Kind != command.SharePerson
 	case command.ShareSet:
 		// Only a member resumes a device. Otherwise a thief could resume his own devices from a second stolen one.
 		return device == command.ShareBrowser && subject.Kind == command.ShareLink && c.Set == 0

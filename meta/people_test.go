@@ -200,6 +200,24 @@ func TestADeviceActsOnlyForItsPerson(t *testing.T) {
 	w.equal("revoked", w.reason(w.do(nodeA, w.browserCommand(sam, "late", phone))), ReasonShareEnded)
 }
 
+func TestAnAppRevokesOnlyItself(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	sam := w.addPerson("sam")
+	phone := w.addBrowser(nodeA, sam, "phone", Share{})
+	addApp := w.browserCommand(sam, "app", phone)
+	addApp.Kind = command.ShareApp
+	w.must(w.do(nodeA, addApp))
+	app := addApp.ID
+
+	w.equal("another device", w.do(nodeA, command.ShareCmd{Op: command.ShareRevoke, ID: phone.ID, By: app}).Kind, Refused)
+	w.equal("its person", w.do(nodeA, command.ShareCmd{Op: command.ShareRevoke, ID: sam.ID, By: app}).Kind, Refused)
+	w.equal("as lost", w.do(nodeA, command.ShareCmd{Op: command.ShareRevoke, ID: app, By: app, Lost: true}).Kind, Refused)
+	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareRevoke, ID: app, By: app}))
+	w.wantStates(ShareRevoked, app)
+	w.wantStates(ShareActive, sam.ID, phone.ID)
+}
+
 func TestAPersonAddsALimitedNumberOfDevices(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -378,3 +378,28 @@ func TestAppSignsInThroughABrowser(t *testing.T) {
 		t.Errorf("the ticket of a revoked app got %d", got)
 	}
 }
+
+func TestAppRevokesOnlyItselfWhenItSignsOut(t *testing.T) {
+	f := newAppFixture(t)
+	const signOut = "/ocs/v2.php/core/apppassword"
+	pc, tablet, kims := f.addApp("samira", "pc"), f.addApp("samira", "tablet"), f.addApp("kim", "pc")
+	browser := f.sessionOf(f.addBrowser("samira", "phone"))
+	pc.ask(201, "PUT", filesRoot+"a.txt", "text")
+	pc.ask(200, "POST", "/ocs/v2.php/apps/files_sharing/api/v1/shares", "shareType=3&path=/a.txt", formType, "OCS-APIRequest: true")
+	login, err := f.admin.Add(f.ctx, api.ShareAddRequest{Folder: "docs", Name: "friend", WebDAV: true})
+	f.must(err)
+
+	davApp{f, login.User, login.Password}.ask(403, "DELETE", signOut, "")
+	davApp{f, pc.user, "wrong"}.ask(401, "DELETE", signOut, "")
+	pc.ask(404, "GET", signOut, "")
+	pc.ask(200, "DELETE", signOut, "")
+	pc.ask(401, "HEAD", filesRoot, "")
+
+	tablet.ask(200, "HEAD", filesRoot, "")
+	kims.ask(200, "GET", "/ocs/v2.php/cloud/user", "")
+	links, err := api.OpShares.Call(f.ctx, browser, api.SharesRequest{})
+	f.must(err)
+	if len(links.Guests) != 1 || links.Guests[0].State != api.GuestActive {
+		t.Errorf("the app's link has become %+v", links)
+	}
+}

@@ -238,6 +238,14 @@ func (n *Namespace) Link(ctx context.Context, p id.Path, name string, expires ti
 	return at.access.addLink(ctx, n.credential, api.ShareLinkRequest{Target: target, Name: name, Expires: expires})
 }
 
+// SignOut revokes the app, and leaves its links and its person's other devices as they are. It is only for apps. It
+// fails if the change cannot be committed, and the password may then stay valid.
+func (n *Namespace) SignOut(ctx context.Context) error {
+	revocation := command.ShareCmd{Op: command.ShareRevoke, ID: n.credential.ID}
+	_, err := n.shares.handlers.Admin().ChangeOwn(ctx, n.credential, revocation) // An app cannot show the warnings.
+	return err
+}
+
 // Upload returns an app's chunked upload with the given name, which need not exist.
 func (n *Namespace) Upload(name string) resumable.Chunked {
 	return n.shares.opts.Uploads.Chunked(accountOf(n.credential), name)

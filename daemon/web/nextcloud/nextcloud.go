@@ -40,6 +40,7 @@ func Register(mux *http.ServeMux, admit Admit) {
 		const sharing = "/apps/files_sharing/api/v1"
 		mux.HandleFunc("GET "+ocs+"/cloud/capabilities", capabilities)
 		mux.HandleFunc("GET "+ocs+"/cloud/user", forApp(user))
+		mux.HandleFunc("DELETE "+ocs+"/core/apppassword", forApp(signOut))
 		mux.HandleFunc("GET "+ocs+sharing+"/shares", forApp(listLinks))
 		mux.HandleFunc("POST "+ocs+sharing+"/shares", forApp(addLink))
 		mux.HandleFunc(ocs+sharing+"/shares/{id}", forApp(changeLink))
@@ -131,4 +132,13 @@ func user(w http.ResponseWriter, r *http.Request, files *access.Namespace) {
 	}
 	name, label := files.Person()
 	succeed(w, r, object{"id": name, "display-name": label, "displayname": label, "enabled": true, "quota": quota})
+}
+
+// signOut revokes the password of the request. The apps ask for that when their user removes the account.
+func signOut(w http.ResponseWriter, r *http.Request, files *access.Namespace) {
+	if err := files.Explain(files.SignOut(r.Context())); err != nil {
+		refuse(w, access.HTTPStatus(err), access.PublicText(err))
+		return
+	}
+	succeed(w, r, []object{})
 }
