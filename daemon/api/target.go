@@ -81,8 +81,10 @@ func ParseQueued(s string) (uint64, bool) {
 	return FirstQueued + n, ok && err == nil
 }
 
-// Save describes a revision that was not committed at once.
+// Save describes how a revision reached history, unless a machine simply committed it at once.
 type Save struct {
+	// By names the person and their device as those were typed, such as "Sam (Work PC)". It is empty for other authors.
+	By string `json:"by,omitempty"`
 	// Saved is when its author saved it, if that was at least a second before the commit.
 	Saved time.Time `json:"saved,omitzero"`
 	// Queued is its name, such as "queued~hq3k2m9x1a", while it is not committed.

@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -141,8 +142,9 @@ func (s *reader) openRevision(
 	return v, f, c.Path, c, nil
 }
 
-// saveOf describes when c was saved, whether it is queued, and who carried it.
+// saveOf describes which person saved c and when, whether it is queued, and who carried it.
 func (s *reader) saveOf(v *meta.View, c meta.Commit) (save api.Save) {
+	save.By = personAndDevice(v, c.Node)
 	if c.Time.Sub(c.SavedAt()) >= time.Second {
 		save.Saved = c.SavedAt()
 	}
@@ -157,4 +159,17 @@ func (s *reader) saveOf(v *meta.View, c meta.Commit) (save api.Save) {
 		save.Carrier = s.source.nodeName(c.Carrier)
 	}
 	return save
+}
+
+// personAndDevice returns api.Save.By. That only adds to the author's plain name, so a failure leaves it empty.
+func personAndDevice(v *meta.View, author id.Node) string {
+	device, _, err := v.Shares().OfAuthor(author)
+	if err != nil || !device.Kind.IsCredential() {
+		return ""
+	}
+	person, ok, err := v.Shares().Get(device.Person)
+	if err != nil || !ok {
+		return ""
+	}
+	return spelling.Shown(person.Name, person.Label) + " (" + spelling.Shown(device.Name, device.Label) + ")"
 }

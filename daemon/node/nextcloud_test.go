@@ -403,3 +403,13 @@ func TestAppRevokesOnlyItselfWhenItSignsOut(t *testing.T) {
 		t.Errorf("the app's link has become %+v", links)
 	}
 }
+
+func TestHistoryNamesThePersonAndTheirDevice(t *testing.T) {
+	f := newAppFixture(t)
+	f.addApp("samira", "Nextcloud on Windows").ask(201, "PUT", filesRoot+"docs/plan.txt", "text")
+	recent, err := api.OpRecent.Call(f.ctx, f.sessionOf(f.addBrowser("kim", "phone")), api.RecentRequest{Folder: "docs"})
+	f.must(err)
+	if got := recent.Items[0]; got.By != "samira (Nextcloud on Windows)" || got.Node != "samira.nextcloud-on-windows" {
+		t.Errorf("the change is by %q, on %q", got.By, got.Node)
+	}
+}

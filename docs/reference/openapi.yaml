@@ -1254,6 +1254,9 @@ components:
     Deletion:
       additionalProperties: false
       properties:
+        by:
+          type: string
+          x-omitempty: true
         carrier:
           type: string
           x-omitempty: true
@@ -2528,6 +2531,9 @@ components:
     Found:
       additionalProperties: false
       properties:
+        by:
+          type: string
+          x-omitempty: true
         carrier:
           type: string
           x-omitempty: true
@@ -3067,6 +3073,9 @@ components:
     ListEntry:
       additionalProperties: false
       properties:
+        by:
+          type: string
+          x-omitempty: true
         carrier:
           type: string
           x-omitempty: true
@@ -3280,6 +3289,9 @@ components:
     LogCommit:
       additionalProperties: false
       properties:
+        by:
+          type: string
+          x-omitempty: true
         carrier:
           type: string
           x-omitempty: true
@@ -3401,6 +3413,9 @@ components:
       properties:
         action:
           type: string
+        by:
+          type: string
+          x-omitempty: true
         carrier:
           type: string
           x-omitempty: true
@@ -4612,6 +4627,9 @@ components:
       properties:
         action:
           type: string
+        by:
+          type: string
+          x-omitempty: true
         carrier:
           type: string
           x-omitempty: true
@@ -6190,6 +6208,9 @@ components:
     ShowCommit:
       additionalProperties: false
       properties:
+        by:
+          type: string
+          x-omitempty: true
         carrier:
           type: string
           x-omitempty: true

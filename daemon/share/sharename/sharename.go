@@ -7,26 +7,11 @@
 package sharename
 
 import (
-	"fmt"
-	"strings"
-	"unicode"
-	"unicode/utf8"
-
-	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // Check returns an error unless a written name is safe to show.
-func Check(written string) error {
-	if strings.TrimSpace(written) == "" || utf8.RuneCountInString(written) > id.MaxName {
-		return fmt.Errorf("name %.200q: want 1 to %d characters", written, id.MaxName)
-	}
-	isInvisible := func(r rune) bool { return !unicode.IsGraphic(r) }
-	if !utf8.ValidString(written) || strings.ContainsFunc(written, isInvisible) {
-		return fmt.Errorf("name %q: it has an invisible or invalid character", written)
-	}
-	return nil
-}
+func Check(written string) error { return spelling.Check(written) }
 
 // Plain returns a name that passes id.CheckName, such as "sam-muller" for "Sam Müller". A plain name stays as it is.
 // Shares are found by the result, so it must not change between releases.

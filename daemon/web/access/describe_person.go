@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
 	"github.com/lockstep-sync/lockstep/daemon/status/alerts"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
@@ -52,7 +50,7 @@ func (s *Session) describePerson(d *Description) error {
 			return err
 		}
 		if share.IsPerson() {
-			d.Person = labelOf(share)
+			d.Person = spelling.Shown(share.Name, share.Label)
 		}
 		switch {
 		case share.Suspended:
@@ -93,24 +91,16 @@ func (s *Session) describeAuthor(v *meta.View, author id.Node) (name, kind strin
 		return "", "", err
 	}
 	if share.ID == s.id {
-		return labelOf(share), "this_device", nil
+		return spelling.Shown(share.Name, share.Label), "this_device", nil
 	}
 	if share.Kind.IsCredential() && share.Person == s.credential.Person {
-		return labelOf(share), "device", nil
+		return spelling.Shown(share.Name, share.Label), "device", nil
 	}
 	names, err := v.NodeNames()
 	if err != nil {
 		return "", "", err
 	}
 	return cmp.Or(names[author], author.Short()), "other", nil
-}
-
-// labelOf returns the name of a person or a device as it was typed, unless a compromised member has stored other text.
-func labelOf(share meta.Share) string {
-	if label := strings.TrimSpace(share.Label); sharename.Check(label) == nil {
-		return label
-	}
-	return share.Name
 }
 
 // dismiss handles api.OpDismiss for a person's browser. It cannot reach the alerts of the machine.

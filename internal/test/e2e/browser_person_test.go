@@ -319,7 +319,7 @@ func TestBrowserConnectsAnApp(t *testing.T) {
 	}`, flow.Poll.Token)
 	pc.open(page)
 	pc.see("a+b 100%.txt")
-	pc.see("sam.work-pc")
+	pc.see("Sam (Work PC)")
 	pc.inspect("connect-versions")
 }
 

@@ -189,7 +189,7 @@ export function EntryTable({ event, anonymous, select, order = "", onOrder, chil
  * @param {Children} props.children its actions
  */
 export function EntryRow({ entry, label, href, select, notHere, children }) {
-  const { node, queued } = entry.deleted ?? entry;
+  const { by, node, queued } = entry.deleted ?? entry;
   const size = entry.kind === "file" && bytes(entry.size);
   return html`<tr>
     <td>
@@ -208,7 +208,7 @@ export function EntryRow({ entry, label, href, select, notHere, children }) {
     </td>
     <td class="wide numeric">${size}</td>
     <td class="wide">${dateOf(entry)}</td>
-    <td class="wide author">${node}${queued && " (queued)"}</td>
+    <td class="wide author">${by ?? node}${queued && " (queued)"}</td>
     <td class="numeric">${children}</td>
   </tr>`;
 }

@@ -67,7 +67,7 @@ function Change({ change }) {
     title=${nameOf(path)}
     href=${folderURL(change.folder, isDeleted ? "versions" : tab, path)}
     place=${placeOf(change.folder, parentOf(path))}
-    facts=${[`${whatHappened(change)} by ${change.node}`, briefTime(change.saved ?? change.time)]}
+    facts=${[`${whatHappened(change)} by ${change.by ?? change.node}`, briefTime(change.saved ?? change.time)]}
   >
     <${Undo} change=${change} path=${pathOf(change)} subject=${nameOf(path)} />
   <//>`;
@@ -109,7 +109,7 @@ function Burst({ change, canUndo }) {
     title=${title}
     href=${isDeleted ? folderURL(folder, "deleted") : folderURL(folder, "files", path)}
     place=${placeOf(folder, path)}
-    facts=${[`${verbs[action]} by ${change.node}`, briefTime(change.saved ?? change.time)]}
+    facts=${[`${verbs[action]} by ${change.by ?? change.node}`, briefTime(change.saved ?? change.time)]}
   >
     ${remedy()}
   <//>`;

@@ -86,3 +86,9 @@ export const revisionName = (n) => (n >= 2 ** 52 ? "a queued save" : `revision $
  * @param {{revision: number, queued?: unknown}} entry
  */
 export const revisionTitle = ({ revision, queued }) => (queued ? "Queued save" : `Revision ${revision}`);
+
+/**
+ * byWhom names the author of a change, as in "by Sam (Work PC)" or "on laptop".
+ * @param {{by?: string, node: string}} change
+ */
+export const byWhom = ({ by, node }) => (by ? `by ${by}` : `on ${node}`);

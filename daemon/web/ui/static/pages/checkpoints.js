@@ -175,7 +175,7 @@ function Revisions({ target, shown, urlOf }) {
     html`<tr key=${commit.revision}>
       <td>
         <a href=${urlOf(commit.revision)} onClick=${() => scrollTo(0, 0)}>Revision ${commit.revision}</a>
-        <p class="muted">${dateTime(commit.time)} · ${commit.node} · ${count(commit.changes, "change")}</p>
+        <p class="muted">${dateTime(commit.time)} · ${commit.by ?? commit.node} · ${count(commit.changes, "change")}</p>
       </td>
       <td class="numeric">${commit.revision === shown && html`<${Badge} tone="info" label="Shown" />`}</td>
     </tr>`;

@@ -4,7 +4,7 @@ import { loadLog, TimePicker } from "../components/history.js";
 import { RollbackDialog } from "../components/restore.js";
 import { UndoDialog } from "../components/undo.js";
 import { call } from "../lib/api.js";
-import { clock, count, dateTime, day, number, revisionName, revisionTitle } from "../lib/format.js";
+import { byWhom, clock, count, dateTime, day, number, revisionName, revisionTitle } from "../lib/format.js";
 import { useLoad, usePages } from "../lib/hooks.js";
 import { display, pathOf, revision, target } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
@@ -88,7 +88,7 @@ function Commit({ folder, head, commit, tags }) {
     <time class="muted" datetime=${commit.time}>${clock(commit.time)}</time>
     <div class="grow">
       <div class="inline">
-        <span class="title">${revisionTitle(commit)}</span><span class="muted">on ${commit.node}</span>
+        <span class="title">${revisionTitle(commit)}</span><span class="muted">${byWhom(commit)}</span>
         ${commit.queued && html`<${Badge} tone="warn" label="Not in history yet" />`}
         ${commit.carrier && html`<span class="muted">carried by ${commit.carrier}</span>`}
         ${commit.saved && html`<span class="muted">saved ${dateTime(commit.saved)}</span>`}

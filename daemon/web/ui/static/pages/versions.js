@@ -8,7 +8,7 @@ import { Breadcrumbs, loadLog } from "../components/history.js";
 import { Preview } from "../components/preview.js";
 import { RollbackDialog } from "../components/restore.js";
 import { call, download } from "../lib/api.js";
-import { bytes, dateTime, revisionTitle } from "../lib/format.js";
+import { bytes, byWhom, dateTime, revisionTitle } from "../lib/format.js";
 import { useLoad, usePages } from "../lib/hooks.js";
 import { display, pathOf, target, versionAt } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
@@ -53,7 +53,10 @@ export function Versions({ folder, path, query }) {
         ><span class="title">${revisionTitle(version)}</span
         ><${ActionBadge} action=${version.action} edited=${version.edited}
       /></span>
-      <small>${dateTime(version.saved ?? version.time)} · ${version.node}${version.purged && " · purged"}</small>
+      <small
+        >${dateTime(version.saved ?? version.time)} ·
+        ${version.by ?? version.node}${version.purged && " · purged"}</small
+      >
       ${version.provisional && html`<small>Provisional, not on disk</small>`}
       ${pathOf(version) !== path && html`<small>as ${display(pathOf(version))}</small>`}
     </a>`;
@@ -97,7 +100,7 @@ function Version({ access, version, previous, latest, mode, setMode }) {
     >`;
   }
   if (version.action === "delete") {
-    return html`<${Empty} icon="trash" title="Deleted on ${version.node}">
+    return html`<${Empty} icon="trash" title="Deleted ${byWhom(version)}">
       ${previous && !previous.purged && canRestore(folder) && html`<${Button} icon="rotate-ccw" action=${restore(previous)}>Restore the previous version<//>`}
     <//>`;
   }
