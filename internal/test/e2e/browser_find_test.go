@@ -42,7 +42,7 @@ func TestBrowserSearchAndRecent(t *testing.T) {
 
 			// The deletion and the rename stay, even if they are in the same revision.
 			u.click("Undo the change to notes.txt")
-			u.see("This changes 1 item")
+			u.see("This changes 1 file")
 			u.seeNo("revision")
 			u.click("Undo this change")
 			u.expect("notes.txt", "first")
@@ -77,7 +77,7 @@ func TestBrowserSearchAndRecent(t *testing.T) {
 			audit("search-empty")
 
 			u.click("Lockstep", "Undo the change to Receipt.pdf")
-			u.see("This changes 1 item")
+			u.see("This changes 1 file")
 			u.click("Undo this change")
 			u.expect("tax scan.pdf", "receipt")
 		})
@@ -97,7 +97,7 @@ func TestBrowserUndoesABurstOnlyByItself(t *testing.T) {
 	}
 	rollBack()
 	u.click("Undo the change to 8 files")
-	u.see("This changes 8 items")
+	u.see("This changes 8 files")
 	u.click("Undo this change")
 	u.expect("7.raw", "7")
 	u.seeNo("Deleted by")

@@ -26,7 +26,7 @@ func TestBrowserGoesBackFromLostVersions(t *testing.T) {
 	u.audit("lost")
 	t.Log(lockstep(t, u.ctx, u.desktop, 5, "status", "--check").Stdout)
 	u.click("Go back to the previous version")
-	u.see("This changes 1 item")
+	u.see("This changes 1 file")
 	u.click("Restore")
 	u.click("Delete the file")
 	u.click("Delete 1 file")

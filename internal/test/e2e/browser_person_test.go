@@ -243,10 +243,10 @@ func TestBrowserPersonUndoesDeletingASelection(t *testing.T) {
 	phone.click("Dismiss")
 	phone.goTo("Home")
 	phone.click("Undo the deletion of 6 files")
-	phone.see("Recover 6 items?")
+	phone.see("Recover 6 files?")
 	phone.inspect("person-recover")
 	phone.click("Recover")
-	phone.see("Recovered 6 items")
+	phone.see("Recovered 6 files")
 	if got := phone.run("ls", "sam:"); strings.Count(got, "note") != 6 {
 		t.Errorf("the folder has %s", got)
 	}
@@ -336,6 +336,10 @@ func TestBrowserPersonRecoversOnlyTheDeletedFiles(t *testing.T) {
 	phone.mustChange(`{"folder": "sam", "action": "save", "path": "later.txt", "text": "work"}`)
 	phone.see("Undo everything since")
 	phone.inspect("person-mixed-change")
+	phone.see("changed or deleted 24 files")
+	phone.click("Undo everything since…")
+	phone.see("Restore: 24 files and 1 folder")
+	phone.click("Cancel")
 	phone.click("Put deleted files back")
 	phone.see("The files are back")
 	got := phone.run("ls", "-R", "sam:")

@@ -51,7 +51,7 @@ func TestBrowserPhonePicture(t *testing.T) {
 	u.see("Deleted by laptop")
 	u.audit("home")
 	u.click("Undo the change to Budget.csv")
-	u.see("This changes 1 item")
+	u.see("This changes 1 file")
 	u.audit("undo")
 	u.click("Undo this change")
 	waitContent(t, u.ctx, filepath.Join(homes[u.laptop], budget), "rent,940\n")

@@ -20,10 +20,10 @@ func TestBrowserSelection(t *testing.T) {
 	}
 
 	u.click(folderName, "Select plan.md", "Select budget.csv", "Undo selected")
-	u.see("Undo the last change to 2 items?")
+	u.see("Undo the last change to 2 files?")
 	u.audit("undo-selected")
 	u.click("Undo changes")
-	u.see("Undid the last change to 2 items")
+	u.see("Undid the last change to 2 files")
 	u.seeNo("2 selected")
 	u.expect("plan.md", "good")
 	u.expect("budget.csv", "good")
@@ -33,7 +33,7 @@ func TestBrowserSelection(t *testing.T) {
 	u.click("Select this page", "Restore selected")
 	u.see("old: nothing would change")
 	u.click("Restore")
-	u.see("Restored 2 items")
+	u.see("Restored 2 files")
 	u.expect("plan.md", "first")
 	u.expect("budget.csv", "first")
 
@@ -44,7 +44,7 @@ func TestBrowserSelection(t *testing.T) {
 	u.click("Deleted", "Select old", "Select old/todo.txt", "Select plan.md")
 	u.audit("deleted-selected")
 	u.click("Recover selected", "Recover")
-	u.see("Recovered 3 items")
+	u.see("Recovered 2 files and 1 folder")
 	u.see("No deleted files")
 	u.expect("old/todo.txt", "pack")
 	u.expect("plan.md", "first")

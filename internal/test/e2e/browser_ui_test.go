@@ -105,7 +105,7 @@ func TestBrowserOffline(t *testing.T) {
 	u.click("Files")
 	u.see("(queued)")
 	u.click("History", "Undo the latest change, a queued save")
-	u.see("This changes 1 item")
+	u.see("This changes 1 file")
 	u.click("Undo this change")
 	waitContent(t, u.ctx, treePath(u.laptop, "plan.md"), "good")
 	u.click("Undo")
@@ -247,11 +247,11 @@ func TestBrowserHistory(t *testing.T) {
 
 	// A rollback must not remove a file that its preview did not show.
 	u.click("History", fmt.Sprint("Roll back to here, revision ", old))
-	u.see("This changes 2 items")
+	u.see("This changes 2 files")
 	u.audit("rollback")
 	u.save(u.laptop, "late.txt", "saved after the preview")
 	u.click("Roll back")
-	u.see("This changes 3 items")
+	u.see("This changes 3 files")
 	u.expect("late.txt", "saved after the preview")
 	u.click("Roll back and delete 1 file")
 	u.see("Rolled back " + folderName)
@@ -344,7 +344,7 @@ func TestBrowserAlerts(t *testing.T) {
 	u.audit("alerts")
 
 	u.click("Review rollback")
-	u.see("This changes 30 items")
+	u.see("This changes 30 files")
 	u.click("Roll back")
 	u.expect("0", "original")
 	u.seeNo("rewrote or renamed")

@@ -25,7 +25,7 @@ func TestBrowserUndoOlderChange(t *testing.T) {
 	u.see("Restored from")
 	u.audit("undo-timeline")
 	u.click(fmt.Sprint("Undo revision ", mistake))
-	u.see("This changes 1 item")
+	u.see("This changes 1 file")
 	u.see("it has changed since")
 	u.audit("undo")
 	u.click("Undo this change")
@@ -73,9 +73,9 @@ func TestBrowserUndoSaysWhatItDeletes(t *testing.T) {
 	}
 	rollBack(before)
 	u.click("Home", "Undo the change to 8 files")
-	u.see("Undo the change to 13 items?") // With the two directories.
+	u.see("Undo the change to 11 files and 2 folders?")
 	u.click("Undo this change")
-	u.see("Undid the change to 13 items")
+	u.see("Undid the change to 11 files and 2 folders")
 	u.expect("trip/7.raw", "7")
 	u.click("Dismiss")
 	u.see("Recovered by")

@@ -3,6 +3,7 @@ import { call } from "../lib/api.js";
 import { count, number } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { display, isInside, pathOf, target } from "../lib/path.js";
+import { changedBy } from "../lib/plan.js";
 import { refresh, everywhere } from "../lib/session.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
@@ -110,6 +111,8 @@ export function BatchDialog({ folder, paths, operation, rev, onApplied }) {
   // Finished paths leave the plan, because undoing one again would bring its change back.
   const [remaining, setRemaining] = useState(paths);
   const preview = useLoad((signal) => plan(operation, requestFor, remaining, signal), remaining);
+  // One selected directory can stand for thousands of files.
+  const subject = preview.data?.result.changes ? changedBy(preview.data) : "your selection";
   const [progress, setProgress] = useState("");
   const closed = useRef(false);
   useEffect(() => () => void (closed.current = true), []);
@@ -129,7 +132,8 @@ export function BatchDialog({ folder, paths, operation, rev, onApplied }) {
       throw error;
     } finally {
       const finished = remaining.filter((path) => applied.some((parent) => `${path}/`.startsWith(`${parent}/`)));
-      if (finished.length > 0) notify(`${done} ${count(finished.length, "item")}`);
+      const isComplete = applied.length === steps.length;
+      if (finished.length > 0) notify(`${done} ${isComplete ? subject : count(finished.length, "item")}`);
       refresh();
       setProgress("");
       const left = remaining.filter((path) => !finished.includes(path));
@@ -137,9 +141,7 @@ export function BatchDialog({ folder, paths, operation, rev, onApplied }) {
       onApplied(paths.filter((path) => !left.includes(path)));
     }
   }
-  // One selected directory can stand for thousands of files.
-  const changes = preview.data?.result.changes;
-  const title = `${verb} ${changes ? count(changes, "item") : "your selection"}?`;
+  const title = `${verb} ${subject}?`;
   const words = wordsFor(preview.data, operation === "undo" ? "Undo" : verb, { title, submit });
   return html`<${Dialog} ...${words} action=${commit} disabled=${!preview.data?.steps.length}>
     ${preview.data && html`<${Deletions} plan=${preview.data} cause="This" />`}

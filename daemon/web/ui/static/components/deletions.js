@@ -1,15 +1,11 @@
 // What the confirmation of an undo or a rollback says if its plan deletes files.
 import { count } from "../lib/format.js";
+import { changedBy } from "../lib/plan.js";
 import { html } from "../lib/view.js";
 
-/**
- * Plan is the response to a dry run. If it is large, items has only the first changes.
- * @typedef {object} Plan
- * @property {{changes: number, counts?: Record<string, number> | null}} result
- * @property {Api.RollbackChange[]} items
- */
+/** @typedef {import("../lib/plan.js").Plan} Plan */
 
-/** @param {Api.RollbackChange} change */
+/** @param {{kind: string}} change */
 const isDirectory = (change) => change.kind === "directory";
 
 /**
@@ -50,10 +46,7 @@ export function wordsFor(plan, verb, usual) {
  * @param {{plan: Plan, cause: string}} props
  */
 export function Deletions({ plan, cause }) {
-  const files = deleted(plan);
-  if (!files) return null;
-  const listed = listedDeletions(plan);
-  const directories = listed?.filter(isDirectory).length;
-  const what = directories ? `${files} and ${count(directories, "folder")}` : files;
+  if (!deleted(plan)) return null;
+  const what = changedBy(plan, "delete");
   return html`<p>${cause} deletes ${what}. Deleted files stay in history, where you can recover them.</p>`;
 }

@@ -3,6 +3,7 @@ import { call } from "../lib/api.js";
 import { count, number, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { baseName, display, pathOf, revision, target } from "../lib/path.js";
+import { changedBy } from "../lib/plan.js";
 import { admin, everywhere, refresh } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
@@ -18,7 +19,10 @@ function Preview({ result, items }) {
   return html`<div class="inline">
       ${Object.entries(result.counts ?? {})
         .filter(([, n]) => n > 0)
-        .map(([action, n]) => html`<span class="badge neutral">${plannedActions[action]}: ${number(n)}</span>`)}
+        .map(
+          ([action]) =>
+            html`<span class="badge neutral">${plannedActions[action]}: ${changedBy({ result, items }, action)}</span>`,
+        )}
     </div>
     <ul class="changes scroll" tabindex="0" aria-label="Changes">
       ${shown.map((change) => html`<li><${ActionBadge} action=${change.action} names=${plannedActions} /><span>${display(pathOf(change))}</span></li>`)}
@@ -99,7 +103,7 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
     const { changes, purged, skipped, warning } = plan.result;
     const notice = html`<${Sentence} text=${plan.result.notice} />`;
     if (changes > 0)
-      return html`<p>${notice}This changes ${count(changes, "item")} ${everywhere()}. You can undo it.</p>
+      return html`<p>${notice}This changes ${changedBy(plan)} ${everywhere()}. You can undo it.</p>
         <${Warning} text=${warning} />
         <${Preview} ...${plan} />`;
     if (purged) return html`<p>Nothing would change, because every file that differs was purged. ${notice}</p>`;

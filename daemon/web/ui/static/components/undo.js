@@ -3,6 +3,7 @@ import { call } from "../lib/api.js";
 import { count, number, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { display, pathOf, revision, target } from "../lib/path.js";
+import { changedBy } from "../lib/plan.js";
 import { admin, everywhere, refresh } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
@@ -55,8 +56,9 @@ export function firstShown(items, limit) {
 }
 
 /** @param {Api.UndoResult} result @param {Api.RollbackChange[]} items */
-function summary({ changes, skipped }, items) {
-  if (changes > 0) return `This changes ${count(changes, "item")} ${everywhere()}. Later changes are kept.`;
+function summary(result, items) {
+  const { changes, skipped } = result;
+  if (changes > 0) return `This changes ${changedBy({ result, items })} ${everywhere()}. Later changes are kept.`;
   if (!skipped) return "This revision has already been undone.";
   const isOvertaken = items.some((item) => item.why === "changed");
   if (isOvertaken) return "This is no longer the latest change. Undo the later change first.";
@@ -102,27 +104,27 @@ function report(folder, result, name) {
 
 /**
  * UndoDialog previews and then takes back the revision rev of a folder, within path. name replaces its number.
- * With counted, the number of items that the undo changes does that instead.
+ * With counted, the number of files that the undo changes does that instead.
  * @param {{folder: string, rev: number, path?: string, name?: string, counted?: boolean}} props
  */
 export function UndoDialog({ folder, rev, path, name, counted }) {
-  /** @param {Api.UndoResult} [result] */
-  function nameFor(result) {
+  /** @param {Api.ChangesWithUndoResult} [plan] */
+  function nameFor(plan) {
     if (!counted) return name;
-    return result?.changes ? `the change to ${count(result.changes, "item")}` : "this change";
+    return plan?.result.changes ? `the change to ${changedBy(plan)}` : "this change";
   }
   const request = { target: target(folder, path), rev: revision(rev) };
   const preview = useLoad((signal) => call("undo", { ...request, dry_run: true }, signal));
   async function commit() {
     try {
-      const { result } = await call("undo", request);
-      report(folder, result, nameFor(result));
+      const done = await call("undo", request);
+      report(folder, done.result, nameFor(done));
     } catch (error) {
       preview.reload();
       throw error;
     }
   }
-  const title = `Undo ${nameFor(preview.data?.result) ?? revisionName(rev)}?`;
+  const title = `Undo ${nameFor(preview.data) ?? revisionName(rev)}?`;
   const words = wordsFor(preview.data, "Undo", { title, submit: "Undo this change" });
   const cause = `Undoing ${nameFor() ?? revisionName(rev)}`;
   return html`<${Dialog} ...${words} action=${commit} disabled=${!preview.data?.result.changes}>
