@@ -60,6 +60,8 @@ type appHome struct {
 	desktops []*appDesktop
 	// onLoss, if set, is called when the server has lost all that happened since an accident began.
 	onLoss func()
+	// onSync, if set, is called before each run of a client, and its result afterwards. Two clients may run at once.
+	onSync func(*appDesktop) (done func())
 	// serial makes names and modification times unique.
 	serial int
 }
@@ -321,6 +323,10 @@ func (d *appDesktop) awaitService() {
 
 // trySync runs the client once. Cancelling ctx kills it.
 func (d *appDesktop) trySync(ctx context.Context) error {
+	if d.h.onSync != nil {
+		done := d.h.onSync(d)
+		defer done()
+	}
 	log, err := os.OpenFile(filepath.Join(d.home, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err

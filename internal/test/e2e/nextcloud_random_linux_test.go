@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -66,6 +67,11 @@ type appStorm struct {
 	hasDeletedDirectory bool
 	// revisions has what each revision saved, by the revision's hash.
 	revisions map[string][]api.PathChange
+
+	mu sync.Mutex
+	// wentWithDirectory has the content of each conflict copy that a sync has deleted since the last check. The value is
+	// true if the same sync deleted the directory that held the copy. It is guarded by mu.
+	wentWithDirectory map[string]bool
 }
 
 type stormSave struct {
@@ -87,7 +93,7 @@ const stormBrowser = "browser"
 func newAppStorm(t *testing.T, seed uint64) *appStorm {
 	s := &appStorm{
 		appHome: newFurnishedAppHome(t, time.Hour), rnd: rand.New(rand.NewPCG(seed, 0)),
-		saves: map[string]*stormSave{}, revisions: map[string][]api.PathChange{},
+		saves: map[string]*stormSave{}, revisions: map[string][]api.PathChange{}, wentWithDirectory: map[string]bool{},
 	}
 	pairing := decode[api.Pairing](t, s.run(s.server, "device add browser --person sam --json"))
 	s.token = linkOwner{t, s.ctx, s.server}.signUp("http://"+s.address, "pair", map[string]string{"code": pairing.Code}).Token
@@ -95,6 +101,7 @@ func newAppStorm(t *testing.T, seed uint64) *appStorm {
 		s.saves[content] = &stormSave{hasArrived: true, isChecked: true}
 	}
 	s.onLoss = s.forgetWhatOnlyTheServerHad
+	s.onSync = s.watchConflictCopies
 	return s
 }
 
@@ -169,6 +176,37 @@ func (s *appStorm) noteConflictCopies() {
 		for _, content := range files {
 			if save := s.saves[content]; save != nil && !synced.has(content) {
 				save.isConflictCopy = true
+			}
+		}
+	}
+}
+
+// watchConflictCopies fills wentWithDirectory for one sync. It keeps the directories open, because a path would not tell
+// one that was deleted from one that was moved, or from one that was made again.
+func (s *appStorm) watchConflictCopies(d *appDesktop) (done func()) {
+	files := d.files()
+	synced := files.synced()
+	holders := map[string]*os.File{} // by content
+	for name, content := range files {
+		if synced.has(content) || holders[content] != nil {
+			continue
+		}
+		dir, err := os.Open(d.path(path.Dir(name)))
+		must(s.t, err)
+		holders[content] = dir
+	}
+	return func() {
+		remaining := d.files()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for content, dir := range holders {
+			var stat syscall.Stat_t
+			must(s.t, syscall.Fstat(int(dir.Fd()), &stat))
+			must(s.t, dir.Close())
+			if !remaining.has(content) {
+				isDirectoryGone := stat.Nlink == 0
+				s.t.Logf("%s drops its conflict copy of %.20q; the directory is gone: %t", d.name, content, isDirectoryGone)
+				s.wentWithDirectory[content] = isDirectoryGone
 			}
 		}
 	}
@@ -349,18 +387,22 @@ func (s *appStorm) check(tookTurns bool) {
 	s.noteConflictCopies()
 	history := s.history()
 	pc, mac := s.desktops[0].files(), s.desktops[1].files()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, content := range slices.Sorted(maps.Keys(s.saves)) {
 		save := s.saves[content]
 		isCurrent := files.has(content)
 		isOnDesktop := pc.has(content) || mac.has(content)
 		version, isInHistory := history[hexSum([]byte(content))]
+		// A client deletes its conflict copies together with a directory that someone else has deleted.
+		isDroppedCopy := save.isConflictCopy && s.hasDeletedDirectory && s.wentWithDirectory[content]
 		switch {
 		case isCurrent:
 		case !isInHistory && isOnDesktop: // It is in one of a client's conflict copies.
 			save.hasArrived = false
 			save.isForgotten = true
 			continue
-		case !isInHistory && save.isConflictCopy && s.hasDeletedDirectory: // A client deletes those with their directory.
+		case !isInHistory && isDroppedCopy:
 			delete(s.saves, content)
 		case !save.isReplaced && !isHistoryEnough && !isOnDesktop:
 			s.t.Errorf("nobody has replaced %.20q, but it is gone; history has it as %q", content, version)
@@ -376,6 +418,7 @@ func (s *appStorm) check(tookTurns bool) {
 		*save = stormSave{by: save.by, isReplaced: !isCurrent, hasArrived: true, isChecked: true}
 	}
 	s.hasDeletedDirectory = false
+	clear(s.wentWithDirectory)
 	if s.t.Failed() {
 		s.t.FailNow()
 	}
