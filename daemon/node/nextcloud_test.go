@@ -236,6 +236,21 @@ func TestChunkedUpload(t *testing.T) {
 	app.wantContent("docs/film.mp4", "new")
 }
 
+func TestChunkWithoutALengthCountsAsMissing(t *testing.T) {
+	app := newAppFixture(t).addApp("samira", "phone")
+	const upload = uploadsRoot + "a/"
+	app.ask(201, "MKCOL", upload, "")
+	app.ask(201, "PUT", upload+"1", "start")
+	got := app.send("PUT", upload+"2", "end", func(r *http.Request) {
+		r.SetBasicAuth(app.user, app.password)
+		r.ContentLength = -1
+	})
+	if got.status != http.StatusLengthRequired {
+		t.Errorf("got %d %q, want a length to be required", got.status, got.body)
+	}
+	app.ask(400, "MOVE", upload+".file", "", "Destination: "+filesRoot+"film")
+}
+
 func TestChunksCountAgainstAPersonsLimit(t *testing.T) {
 	f := newAppFixture(t)
 	f.setPerson(api.PersonSetRequest{Limit: new(int64(10))})

@@ -28,9 +28,8 @@ import (
 const wholeFile = ".file"
 
 var (
-	errNeedsLength = &refusal{http.StatusLengthRequired, "A chunk needs a Content-Length."}
-	errIncomplete  = &refusal{http.StatusBadRequest, "The chunks do not add up to the length of the file."}
-	errNoSpace     = &refusal{http.StatusInsufficientStorage, "The server does not have enough free space."}
+	errIncomplete = &refusal{http.StatusBadRequest, "The chunks do not add up to the length of the file."}
+	errNoSpace    = &refusal{http.StatusInsufficientStorage, "The server does not have enough free space."}
 )
 
 // runUpload answers a request below uploadsRoot.
@@ -94,9 +93,6 @@ func (c *call) beginUpload(upload resumable.Chunked) error {
 }
 
 func (c *call) putChunk(chunks resumable.Chunked, name string) error {
-	if c.r.ContentLength < 0 {
-		return errNeedsLength
-	}
 	body := &upload{body: c.r.Body, atEnd: func() error { return nil }}
 	if err := chunks.Append(resumable.Chunk{Name: name, Size: c.r.ContentLength}, body, c.uploadQuota); err != nil {
 		return err

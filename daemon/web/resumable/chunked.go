@@ -24,6 +24,7 @@ const (
 var (
 	errNoUpload     = refuse(http.StatusNotFound, "There is no such upload. It may have expired.")
 	errBadChunk     = refuse(http.StatusBadRequest, "This chunk has an invalid name or length, or there are too many.")
+	errNeedsLength  = refuse(http.StatusLengthRequired, "A chunk needs a Content-Length.")
 	errMissingChunk = refuse(http.StatusBadRequest, "A chunk of the file has not arrived.")
 	errOutOfOrder   = refuse(http.StatusConflict, "Send the chunks of a file one at a time, in order, and leave none out.")
 )
@@ -100,10 +101,13 @@ func (c Chunked) Discard() error {
 }
 
 // Append adds a chunk, whose content is read from body. It replaces the last chunk if that has the same name, because
-// the client may have missed the answer. If it fails, nothing of the chunk is kept. quota is as in Destination.
+// the client may have missed the answer. If it fails, nothing of the chunk is kept, and Finish fails until it has arrived.
+// A negative size, which stands for an unknown one, is refused. quota is as in Destination.
 func (c Chunked) Append(chunk Chunk, body io.Reader, quota func() (Quota, error)) error {
 	return c.use(func(u *upload, r record) error {
-		c.noteOffered(u, chunk)
+		if err := c.noteOffered(u, r, chunk); err != nil {
+			return err
+		}
 		kept, err := chunksBefore(r.Chunks, chunk)
 		if err != nil {
 			return err
@@ -121,17 +125,26 @@ func (c Chunked) Append(chunk Chunk, body io.Reader, quota func() (Quota, error)
 	})
 }
 
-func (c Chunked) noteOffered(u *upload, chunk Chunk) {
-	c.store.mu.Lock()
-	defer c.store.mu.Unlock()
-	if number, isValid := chunk.number(); isValid {
-		u.record.Offered = max(u.record.Offered, number)
+// noteOffered records that the client has tried to send a chunk. It does so before the chunk can fail, and on the disk,
+// or a restart would make the file look complete without that chunk.
+func (c Chunked) noteOffered(u *upload, r record, chunk Chunk) error {
+	number, isValid := chunk.number()
+	switch {
+	case isValid && number == 0 && !r.HasOfferedZero:
+		return c.store.update(u, func(r *record) { r.HasOfferedZero = true })
+	case isValid && number > r.Offered:
+		return c.store.update(u, func(r *record) { r.Offered = number })
 	}
+	return nil
 }
 
 // hasAllChunks reports whether the upload has every chunk that its client has tried to send, and at least one.
 func (r record) hasAllChunks() bool {
 	if len(r.Chunks) == 0 {
+		return false
+	}
+	first, _ := r.Chunks[0].number()
+	if r.HasOfferedZero && first != 0 {
 		return false
 	}
 	last, _ := r.Chunks[len(r.Chunks)-1].number()
@@ -141,23 +154,36 @@ func (r record) hasAllChunks() bool {
 // chunksBefore returns those of chunks that next is to follow. It fails if that would leave a gap. Some clients never say
 // how long the file is, so a missing chunk would not be noticed later.
 func chunksBefore(chunks []Chunk, next Chunk) ([]Chunk, error) {
-	number, isValid := next.number()
+	if next.Size < 0 {
+		return nil, errNeedsLength
+	}
+	if len(chunks) > 0 && chunks[len(chunks)-1].Name == next.Name {
+		chunks = chunks[:len(chunks)-1]
+	}
+	_, isValid := next.number()
 	fits := next.Size > 0 && next.Size <= maxSize-sizeOf(chunks) && len(chunks) < maxChunks
 	if !isValid || !fits {
 		return nil, errBadChunk
 	}
-	var last int64
-	if len(chunks) > 0 {
-		if chunks[len(chunks)-1].Name == next.Name {
-			return chunks[:len(chunks)-1], nil
-		}
-		last, _ = chunks[len(chunks)-1].number()
-	}
-	// Clients count their chunks from 0 or 1, or name each after its offset in the file.
-	if number != last+1 && number != sizeOf(chunks) {
+	if !isGapless(slices.Concat(chunks, []Chunk{next})) {
 		return nil, errOutOfOrder
 	}
 	return chunks, nil
+}
+
+// isGapless reports whether the chunks are all counted from 0, all counted from 1, or all named after their offsets in
+// the file. These are the ways that clients have. A mixture of them could hide a gap.
+func isGapless(chunks []Chunk) bool {
+	countsFromZero, countsFromOne, hasOffsets := true, true, true
+	var offset int64
+	for i, chunk := range chunks {
+		number, _ := chunk.number()
+		countsFromZero = countsFromZero && number == int64(i)
+		countsFromOne = countsFromOne && number == int64(i)+1
+		hasOffsets = hasOffsets && number == offset
+		offset += chunk.Size
+	}
+	return countsFromZero || countsFromOne || hasOffsets
 }
 
 // number reads a name of the form NUMBER or NUMBER-END.

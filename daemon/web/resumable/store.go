@@ -50,6 +50,8 @@ type record struct {
 	Chunks    []Chunk `json:"chunks,omitempty"`
 	// Offered is the highest number of a chunk that the client has tried to send.
 	Offered int64 `json:"offered,omitempty"`
+	// HasOfferedZero is set once the client has tried to send a chunk 0. The file then cannot begin with chunk 1.
+	HasOfferedZero bool `json:"offered_zero,omitempty"`
 }
 
 type upload struct {
@@ -361,6 +363,9 @@ func (s *Store) update(u *upload, change func(*record)) error {
 	data, err := json.Marshal(u.record)
 	s.mu.Unlock()
 	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(s.dir.Path, 0o700); err != nil { // A record can precede the first data.
 		return err
 	}
 	return atomicfile.Write(filepath.Join(s.dir.Path, u.id+recordSuffix), data, 0o600)
