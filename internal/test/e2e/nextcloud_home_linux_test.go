@@ -271,6 +271,8 @@ func (h *appHome) addDesktop(name string) *appDesktop {
 		// drops its connection to the server, and cuts the response short.
 		_ = http.NewResponseController(w).EnableFullDuplex() // This server supports it.
 		forward.ServeHTTP(w, r)
+		// With full duplex, net/http panics and drops the connection if it has to finish reading the body by itself.
+		_ = r.Body.Close()
 	}))
 	h.t.Cleanup(d.proxy.Close)
 	h.t.Cleanup(d.report)
