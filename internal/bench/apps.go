@@ -157,6 +157,8 @@ func (d *countedDesktop) forward(w http.ResponseWriter, r *http.Request) {
 	// Otherwise an early answer closes the request's body while the proxy still reads it, which ends the connection.
 	_ = http.NewResponseController(w).EnableFullDuplex() // This server supports it.
 	httputil.NewSingleHostReverseProxy(d.site).ServeHTTP(w, r)
+	// With full duplex, net/http panics and drops the connection if it has to finish reading the body by itself.
+	_ = r.Body.Close()
 }
 
 // addFiles puts the same tree on both sides, so that the app has only to list it, and syncs.

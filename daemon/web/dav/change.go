@@ -64,7 +64,7 @@ func (c *call) save(target *api.DriveEntry, data io.Reader, size int64) error {
 			return errBadHeader
 		}
 	}
-	saved, err := c.files.Change(c.r.Context(), change, data)
+	saved, err := c.create(change, data)
 	mayNotCreate := target == nil && access.IsProtected(err)
 	isUnwanted := mayNotCreate || hasCode(err, reason.DriveIgnored.Code())
 	switch {
@@ -151,7 +151,7 @@ func (c *call) mkcol(target *api.DriveEntry) error {
 		return err
 	}
 	change := api.DriveChange{Action: api.DriveMakeDirectory, Path: api.RawPath(c.path)}
-	made, err := c.files.Change(c.r.Context(), change, http.NoBody)
+	made, err := c.create(change, http.NoBody)
 	if hasCode(err, reason.DriveExists.Code()) {
 		return errExists
 	}
@@ -164,6 +164,34 @@ func (c *call) mkcol(target *api.DriveEntry) error {
 	c.identify(made)
 	c.answerWritten(nil)
 	return nil
+}
+
+// create makes a change that puts something at change.Path. For Nextcloud's apps, it first makes the directories above
+// that path. When someone deletes a directory, the desktop client may keep it for the sake of its conflict copies. It then
+// sends new files there without making the directory again, and would be refused forever.
+func (c *call) create(change api.DriveChange, data io.Reader) (api.DriveEntry, error) {
+	if c.isNextcloud() {
+		if err := c.makeDirectories(id.Path(change.Path).Dir()); err != nil {
+			return api.DriveEntry{}, err
+		}
+	}
+	return c.files.Change(c.r.Context(), change, data)
+}
+
+// makeDirectories makes dir and each of its parents, unless something is there already.
+func (c *call) makeDirectories(dir id.Path) error {
+	if dir == "" {
+		return nil
+	}
+	existing, err := c.find(dir)
+	if err != nil || existing != nil {
+		return err
+	}
+	_, err = c.create(api.DriveChange{Action: api.DriveMakeDirectory, Path: api.RawPath(dir)}, http.NoBody)
+	if hasCode(err, reason.DriveExists.Code()) { // Another upload has just made it.
+		return nil
+	}
+	return err
 }
 
 func (c *call) change(change api.DriveChange) error {
@@ -224,7 +252,7 @@ func (c *call) copyOrMove(source *api.DriveEntry) error {
 	if err != nil {
 		return err
 	}
-	err = c.change(change)
+	_, err = c.create(change, http.NoBody)
 	if hasCode(err, reason.DriveExists.Code()) {
 		return errPrecondition
 	}

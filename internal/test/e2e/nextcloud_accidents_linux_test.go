@@ -343,3 +343,26 @@ func TestNextcloudClientKeepsEditsInADraggedMount(t *testing.T) {
 		}
 	}
 }
+
+// TestNextcloudKeptDirectory saves a file in a deleted directory that the client has kept for its conflict copies.
+// Version 35 of the client deletes such a file without asking the server, so the test is for Debian's stable client.
+func TestNextcloudKeptDirectory(t *testing.T) {
+	h := newFurnishedAppHome(t, 3*time.Minute)
+	pc, mac := h.desktops[0], h.desktops[1]
+	for _, path := range []string{"docs/2026/both.txt", "docs/2026/rome/both.txt"} {
+		pc.write(path, "from the PC")
+		mac.write(path, "from the Mac, and longer")
+	}
+	mac.sync()
+	pc.syncDespiteErrors()
+	h.converge()
+	must(t, os.RemoveAll(mac.path("docs/2026")))
+	mac.sync()
+	pc.syncDespiteErrors()
+
+	pc.write("docs/2026/rome/new.txt", "new")
+	pc.sync()
+	if files := h.converge(); files["2026/rome/new.txt"] != "new" {
+		t.Errorf("the folder has only %q", files.paths())
+	}
+}
