@@ -43,7 +43,7 @@ var (
 	// OpDrivePhoto fails like OpDriveRead. Its results are kept in the read cache.
 	OpDrivePhoto = unary[DrivePhotoRequest, DrivePhoto](Operation{
 		Name:    "drive/photo",
-		Summary: "Get a photo's thumbnail, or the date on which it was taken",
+		Summary: "Get a photo's thumbnail or preview, or the date on which it was taken",
 		Route:   ByFolder, Guest: GuestAllowed,
 	})
 	// OpDriveChange returns once the change is durably queued, and the other operations show it. It needs
@@ -165,12 +165,14 @@ type DriveReadRequest struct {
 	Length int64 `json:"length"`
 }
 
-// PhotoPart is something that is derived from a photo.
+// PhotoPart is something that is derived from a photo or a video.
 type PhotoPart string
 
 // Parts of a photo.
 const (
+	// PhotoThumbnail fills a tile, and PhotoPreview a screen. For a video, both show one of its first frames.
 	PhotoThumbnail PhotoPart = "thumbnail"
+	PhotoPreview   PhotoPart = "preview"
 	PhotoTaken     PhotoPart = "taken"
 )
 
@@ -183,7 +185,7 @@ type DrivePhotoRequest struct {
 
 // DrivePhoto has the part that was asked for.
 type DrivePhoto struct {
-	// Thumbnail is a JPEG. If none can be made of this content, Refusal says why.
+	// Thumbnail is the JPEG of a PhotoThumbnail or a PhotoPreview. If none can be made of this content, Refusal says why.
 	Thumbnail []byte `json:"thumbnail,omitempty"`
 	Refusal   string `json:"refusal,omitempty"`
 	// Taken is zero if the file does not say.

@@ -22,7 +22,7 @@ func (r *Reader) Photo(ctx context.Context, req api.DrivePhotoRequest) (api.Driv
 }
 
 // PhotoFor returns a part of a photo, and keeps it in the read cache. The owner names the share that asks, or is
-// empty. Each has its own results and its own turn. It fails like ReadTo.
+// empty. Each has its own turn. It fails like ReadTo.
 func (r *Reader) PhotoFor(ctx context.Context, owner string, f id.Folder, file api.DriveEntry, want api.PhotoPart,
 ) (photo api.DrivePhoto, err error) {
 	image, err := r.imageOf(owner, f, file)
@@ -31,10 +31,9 @@ func (r *Reader) PhotoFor(ctx context.Context, owner string, f id.Folder, file a
 	}
 	switch want {
 	case api.PhotoThumbnail:
-		if thumbnail.IsHEIC(string(file.Name)) { // Reading it would be in vain.
-			return api.DrivePhoto{Refusal: thumbnail.ErrNone.Error()}, nil
-		}
-		photo.Thumbnail, err = r.photos.Get(ctx, image)
+		photo.Thumbnail, err = r.photos.Get(ctx, image, thumbnail.Small)
+	case api.PhotoPreview:
+		photo.Thumbnail, err = r.photos.Get(ctx, image, thumbnail.Large)
 	case api.PhotoTaken:
 		photo.Taken, err = r.photos.Taken(ctx, image)
 	default:
@@ -52,9 +51,10 @@ func (r *Reader) imageOf(owner string, f id.Folder, file api.DriveEntry) (thumbn
 	if err != nil {
 		return thumbnail.Image{}, err
 	}
-	// A guest can claim any hash for its file, so the manifest is part of the identity.
-	identity := fmt.Sprint(f, content.Epoch.Purges, file.Size, file.Hash, file.Manifest)
-	image := thumbnail.Image{Owner: owner, Content: identity, Size: file.Size}
+	// A guest can claim any hash for its file, so the manifest is part of the identity. So is the entry: otherwise someone
+	// could upload a photo, and learn from a fast answer that the folder has it somewhere out of their sight.
+	identity := fmt.Sprint(f, content.Epoch.Purges, content.Entry, file.Size, file.Hash, file.Manifest)
+	image := thumbnail.Image{Owner: owner, Name: name, Content: identity, Size: file.Size}
 	if !content.Uncached {
 		// If a purge ends this epoch while the image is being decoded, the cache refuses the result.
 		image.Store = r.opts.Cache.Derived(content.Epoch)

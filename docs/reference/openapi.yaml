@@ -4163,6 +4163,99 @@ components:
             - "null"
           x-omitempty: true
       type: object
+    Photo:
+      additionalProperties: false
+      properties:
+        content:
+          type: string
+        folder:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+          x-omitempty: true
+        size:
+          format: int64
+          type: integer
+        taken:
+          type: string
+        video:
+          type: boolean
+          x-omitempty: true
+      type: object
+    PhotoDays:
+      additionalProperties: false
+      properties:
+        counts:
+          items:
+            format: int64
+            type: integer
+          type: array
+        days:
+          items:
+            format: int64
+            type: integer
+          type: array
+        reading:
+          type: boolean
+        unread:
+          format: int64
+          type: integer
+        version:
+          type: string
+      type: object
+    PhotoDaysRequest:
+      additionalProperties: false
+      properties:
+        folders:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        known:
+          type: string
+          x-omitempty: true
+      type: object
+    PhotoPage:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/Photo"
+          type: array
+        more:
+          type: boolean
+        reading:
+          type: boolean
+        version:
+          type: string
+      type: object
+    PhotosRequest:
+      additionalProperties: false
+      properties:
+        day:
+          format: int64
+          type: integer
+          x-omitempty: true
+        folders:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        limit:
+          format: int64
+          type: integer
+          x-omitempty: true
+        skip:
+          format: int64
+          type: integer
+          x-omitempty: true
+      type: object
     PlanPath:
       additionalProperties: false
       properties:
@@ -6743,12 +6836,24 @@ components:
         message:
           type: string
       type: object
+    ThumbnailRequest:
+      additionalProperties: false
+      properties:
+        large:
+          description: Asks for a preview that fills a screen.
+          type: boolean
+          x-omitempty: true
+        rev:
+          $ref: "#/components/schemas/Rev"
+          description: The default is the head.
+        target:
+          $ref: "#/components/schemas/Target"
+      type: object
     ThumbnailResponse:
       additionalProperties: false
       properties:
         jpeg:
           contentEncoding: base64
-          description: At most 320 pixels wide and high.
           type: string
       type: object
     Transfer:
@@ -8508,6 +8613,52 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Change a person's folders or their limit
+  /api/v1/photos/days:
+    post:
+      operationId: photos-days
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PhotoDaysRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/PhotoDays"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Count the photos and videos of each day
+  /api/v1/photos/list:
+    post:
+      operationId: photos-list
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PhotosRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/PhotoPage"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List photos and videos, newest first
   /api/v1/public/off:
     post:
       operationId: public-off
@@ -9437,7 +9588,7 @@ paths:
         content:
           application/json:
             schema:
-              $ref: "#/components/schemas/FileVersion"
+              $ref: "#/components/schemas/ThumbnailRequest"
         required: true
       responses:
         "200":
@@ -9452,7 +9603,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Error"
           description: Error
-      summary: Get a small preview of an image
+      summary: Get a thumbnail or a screen-sized preview of a photo or video
   /api/v1/undelete:
     post:
       operationId: undelete

@@ -27,16 +27,20 @@ var ErrNone = errors.New("there is no thumbnail")
 
 // Store keeps results across restarts. It may lose any of them.
 type Store interface {
+	Has(name string) bool
 	Load(name string) (data []byte, ok bool)
 	Save(name string, data []byte)
 }
 
 // Image is a file that may be a photo.
 type Image struct {
-	// Owner says who asks. Owners share no results, because the speed of an answer would show that another
-	// has the same image.
+	// Owner says who asks. Owners take turns.
 	Owner string
-	// Content identifies the file's bytes, and Size is their number.
+	// IsBackground says that nobody waits for the result, which is therefore made at a low priority.
+	IsBackground bool
+	// Name is the file's name.
+	Name string
+	// Content identifies the file's bytes, and Size is their number. Images with the same Content share their results.
 	Content string
 	Size    int64
 	// Read returns a range that is within the file. A Cache passes its error on.
@@ -60,12 +64,23 @@ func NewCache() *Cache {
 	return &Cache{decoding: newTurns(1), dating: newTurns(datesAtOnce), recent: map[string][]byte{}}
 }
 
+// Has reports whether Get would answer from the image's Store.
+func (c *Cache) Has(image Image, size Size) bool {
+	return image.Store != nil && image.Store.Has(resultName(kindOf(size), image))
+}
+
+func kindOf(size Size) string { return fmt.Sprint("thumbnail ", size) }
+
+func resultName(kind string, image Image) string { return fmt.Sprintf("%s %q", kind, image.Content) }
+
 // Get returns the thumbnail of an image, as Make does. The caller must not modify it.
-func (c *Cache) Get(ctx context.Context, image Image) ([]byte, error) {
+func (c *Cache) Get(ctx context.Context, image Image, size Size) ([]byte, error) {
 	if image.Size > min(MaxImageBytes, budget()/4) { // The file is in memory besides its pixels.
 		return nil, fmt.Errorf("%w: %w", ErrNone, ErrTooLarge)
 	}
-	result, err := c.result(ctx, "thumbnail", image, c.decoding, thumbnailOrRefusal)
+	result, err := c.result(ctx, kindOf(size), image, c.decoding, func(ctx context.Context, image Image) (outcome, error) {
+		return thumbnailOrRefusal(ctx, image, size)
+	})
 	if why, refused := bytes.CutPrefix(result, []byte(refusal)); refused {
 		return nil, fmt.Errorf("%w: %s", ErrNone, why)
 	}
@@ -79,12 +94,12 @@ type outcome struct {
 	isProvisional bool
 }
 
-func thumbnailOrRefusal(ctx context.Context, image Image) (outcome, error) {
+func thumbnailOrRefusal(ctx context.Context, image Image, size Size) (outcome, error) {
 	data, err := image.Read(ctx, 0, image.Size)
 	if err != nil {
 		return outcome{}, err
 	}
-	jpeg, err := Make(ctx, data)
+	jpeg, err := Make(ctx, data, size)
 	switch {
 	case err == nil:
 		return outcome{data: jpeg}, nil
@@ -111,7 +126,7 @@ func (c *Cache) Taken(ctx context.Context, image Image) (time.Time, error) {
 func (c *Cache) result(ctx context.Context, kind string, image Image, queue *turns,
 	compute func(context.Context, Image) (outcome, error),
 ) ([]byte, error) {
-	name := fmt.Sprintf("%s %q %q", kind, image.Owner, image.Content)
+	name := resultName(kind, image)
 	if known, ok := c.lookUp(name, image.Store); ok {
 		return known, nil
 	}

@@ -22,7 +22,7 @@ func TestCacheRemembersFailures(t *testing.T) {
 		return []byte("GIF"), nil
 	}}
 	for _, want := range []error{offline, ErrNone, ErrNone} {
-		if _, err := cache.Get(t.Context(), broken); !errors.Is(err, want) {
+		if _, err := cache.Get(t.Context(), broken, Small); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 	}
@@ -39,13 +39,13 @@ func TestSlowImagesHoldUpOnlyTheirOwner(t *testing.T) {
 			return nil, ctx.Err()
 		}
 		for i := range 10 {
-			go cache.Get(t.Context(), Image{Owner: "slow", Content: fmt.Sprint(i), Read: stall})
+			go cache.Get(t.Context(), Image{Owner: "slow", Content: fmt.Sprint(i), Read: stall}, Small)
 		}
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		read := func(context.Context, int64, int64) ([]byte, error) { return photo(t, 1), nil }
-		if _, err := cache.Get(ctx, Image{Owner: "other", Content: "0", Read: read}); err != nil {
+		if _, err := cache.Get(ctx, Image{Owner: "other", Content: "0", Read: read}, Small); err != nil {
 			t.Error(err)
 		}
 	})
@@ -53,20 +53,21 @@ func TestSlowImagesHoldUpOnlyTheirOwner(t *testing.T) {
 
 type mapStore map[string][]byte
 
+func (s mapStore) Has(name string) bool            { return s[name] != nil }
 func (s mapStore) Save(name string, data []byte)   { s[name] = data }
 func (s mapStore) Load(name string) ([]byte, bool) { return s[name], s[name] != nil }
 
-func TestStoredResultsServeOnlyTheirOwner(t *testing.T) {
+func TestStoredResultsServeOnlyTheirContent(t *testing.T) {
 	store := mapStore{}
 	for i, step := range []struct {
-		owner string
-		reads bool
-	}{{"anna", true}, {"anna", false}, {"ben", true}} {
+		content string
+		reads   bool
+	}{{"first", true}, {"first", false}, {"copy", true}} {
 		var read int64
 		image := counted(photo(t, 1), &read)
-		image.Owner = step.owner
+		image.Content = step.content
 		image.Store = store
-		if _, err := NewCache().Get(t.Context(), image); err != nil || (read > 0) != step.reads {
+		if _, err := NewCache().Get(t.Context(), image, Small); err != nil || (read > 0) != step.reads {
 			t.Errorf("step %d has read %d bytes: %v", i, read, err)
 		}
 	}
@@ -83,7 +84,7 @@ func TestTooLargeIsRememberedUntilARestart(t *testing.T) {
 		var read int64
 		image := counted([]byte("GIF89a\x00\x70\x00\x70\x00\x00\x00"), &read)
 		image.Store = store
-		if _, err := step.cache.Get(t.Context(), image); !errors.Is(err, ErrNone) || (read > 0) != step.reads {
+		if _, err := step.cache.Get(t.Context(), image, Small); !errors.Is(err, ErrNone) || (read > 0) != step.reads {
 			t.Errorf("step %d has read %d bytes: %v", i, read, err)
 		}
 	}

@@ -18,9 +18,16 @@ import (
 	_ "golang.org/x/image/webp" // registers the format
 )
 
+// A Size is the most pixels that the longer side of a result has.
+type Size int
+
+// Small is for a tile, and Large for a whole screen.
 const (
-	// Size is the longest side of a thumbnail, in pixels.
-	Size = 320
+	Small Size = 400
+	Large Size = 1920
+)
+
+const (
 	// maxMemory limits the bytes that decoding one image may need. See budget for small machines.
 	maxMemory = 256 << 20
 	// maxSide limits the buffers that decoders keep for each row.
@@ -33,7 +40,7 @@ var ErrTooLarge = errors.New("the image is too large")
 // Make returns an upright JPEG preview of a JPEG, PNG, GIF, WebP or BMP image. It refuses an image
 // whose header shows that decoding could take too much memory, and a JPEG with too many scans.
 // It stops soon after ctx is done. The caller must limit the number of concurrent calls.
-func Make(ctx context.Context, data []byte) ([]byte, error) {
+func Make(ctx context.Context, data []byte, size Size) ([]byte, error) {
 	config, format, err := image.DecodeConfig(bytes.NewReader(data))
 	if err != nil {
 		return nil, fmt.Errorf("read the image's header: %w", err)
@@ -61,7 +68,7 @@ func Make(ctx context.Context, data []byte) ([]byte, error) {
 		return nil, fmt.Errorf("decode the image: %w", err)
 	}
 	var out bytes.Buffer
-	if err := jpeg.Encode(&out, turnUpright(shrink(full), header.orientation), &jpeg.Options{Quality: 80}); err != nil {
+	if err := jpeg.Encode(&out, turnUpright(shrink(full, size), header.orientation), &jpeg.Options{Quality: 80}); err != nil {
 		return nil, fmt.Errorf("encode the thumbnail: %w", err)
 	}
 	return out.Bytes(), nil
@@ -105,12 +112,12 @@ func (i interruptible) Read(p []byte) (int, error) {
 	return i.r.Read(p)
 }
 
-// shrink fits src within Size, on white. Two steps of a cheap filter look smooth, and their cost
+// shrink fits src within limit, on white. Two steps of a cheap filter look smooth, and their cost
 // does not depend on the size of src.
-func shrink(src image.Image) *image.RGBA {
+func shrink(src image.Image, limit Size) *image.RGBA {
 	size := src.Bounds().Size()
-	if longest := max(size.X, size.Y); longest > Size {
-		size = size.Mul(Size).Div(longest)
+	if longest := max(size.X, size.Y); longest > int(limit) {
+		size = size.Mul(int(limit)).Div(longest)
 	}
 	size = image.Pt(max(size.X, 1), max(size.Y, 1))
 	double := image.NewRGBA(image.Rectangle{Max: size.Mul(2)})

@@ -30,7 +30,7 @@ func photo(t testing.TB, orientation byte) []byte {
 func TestOrientation(t *testing.T) {
 	corners := map[byte]image.Point{1: {4, 4}, 2: {60, 4}, 3: {60, 28}, 4: {4, 28}, 5: {4, 4}, 6: {28, 4}, 7: {28, 60}, 8: {4, 60}}
 	for orientation, corner := range corners {
-		data, err := Make(t.Context(), photo(t, orientation))
+		data, err := Make(t.Context(), photo(t, orientation), Small)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +62,7 @@ func TestBombsAreRefusedBeforeDecoding(t *testing.T) {
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		_, err := Make(t.Context(), data)
+		_, err := Make(t.Context(), data, Small)
 		runtime.ReadMemStats(&after)
 		if used := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, ErrTooLarge) || used > 1<<20 {
 			t.Errorf("%s: error %v after allocating %d bytes", name, err, used)
@@ -73,7 +73,7 @@ func TestBombsAreRefusedBeforeDecoding(t *testing.T) {
 func TestCancel(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := Make(ctx, photo(t, 1)); err == nil {
+	if _, err := Make(ctx, photo(t, 1), Small); err == nil {
 		t.Error("the image was decoded")
 	}
 }
@@ -81,7 +81,7 @@ func TestCancel(t *testing.T) {
 func FuzzMake(f *testing.F) {
 	f.Add(photo(f, 6))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		_, _ = Make(t.Context(), data) // must not panic
+		_, _ = Make(t.Context(), data, Small) // must not panic
 	})
 }
 
@@ -106,7 +106,7 @@ func TestManyScansAreRefused(t *testing.T) {
 		"after false end": {segment(markerComment, end) + strings.Repeat(scan, 100), ErrTooLarge},
 		"among junk":      {strings.Repeat(scan+"\x00\x00\x00junk\xff\x00\xff\xd0\xff", 100), ErrTooLarge},
 	} {
-		if _, err := Make(t.Context(), []byte(header+tt.body+end)); !errors.Is(err, tt.want) {
+		if _, err := Make(t.Context(), []byte(header+tt.body+end), Small); !errors.Is(err, tt.want) {
 			t.Errorf("%s: got %v, want %v", name, err, tt.want)
 		}
 	}
@@ -132,7 +132,7 @@ func TestLateRGBMarkersAreCharged(t *testing.T) {
 		"late Adobe RGB": {numbered + scan + adobe + "\x00", true},
 		"JFIF withdrawn": {jfif + lettered + scan + notJFIF, true},
 	} {
-		_, err := Make(t.Context(), []byte("\xff\xd8"+tt.body+"\xff\xd9"))
+		_, err := Make(t.Context(), []byte("\xff\xd8"+tt.body+"\xff\xd9"), Small)
 		if errors.Is(err, ErrTooLarge) != tt.tooLarge {
 			t.Errorf("%s: got %v", name, err)
 		}
@@ -147,7 +147,7 @@ func TestSubsampledPhotosAreChargedLess(t *testing.T) {
 		"\x01\x22\x00\x02\x22\x00\x03\x22\x00": true,
 		"R\x22\x00G\x11\x00B\x11\x00":          true,
 	} {
-		_, err := Make(t.Context(), []byte(frame+components+"\xff\xda\x00\x02\xff\xd9"))
+		_, err := Make(t.Context(), []byte(frame+components+"\xff\xda\x00\x02\xff\xd9"), Small)
 		if errors.Is(err, ErrTooLarge) != tooLarge {
 			t.Errorf("%q: got %v", components, err)
 		}

@@ -18,6 +18,9 @@ func (d Derived) Save(name string, data []byte) {
 	d.cache.Put(d.epoch, derivedID(name), append(sum[:], data...))
 }
 
+// Has reports whether something is saved under a name. Load may still find it to be damaged.
+func (d Derived) Has(name string) bool { return d.cache.Has(d.epoch, derivedID(name)) }
+
 // Load returns what was saved under a name, or false.
 func (d Derived) Load(name string) ([]byte, bool) {
 	const sumBytes = len(id.Digest{})

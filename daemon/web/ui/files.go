@@ -25,7 +25,7 @@ func newFilesAPI(entry door) filesAPI {
 // register adds the files API. Whatever it adds is also on the public site.
 func (h filesAPI) register(web huma.API) {
 	post(web, "browse", "List one page of a directory, sorted by name, size, time or date taken", h.browse)
-	post(web, "thumbnail", "Get a small preview of an image", h.thumbnail)
+	post(web, "thumbnail", "Get a thumbnail or a screen-sized preview of a photo or video", h.thumbnail)
 	post(web, "compare", "Compare two versions line by line", h.compare)
 	post(web, "change", "Create a directory, rename or remove a path, or save a text", h.change, withSavedText)
 	post(web, "qr", "Draw a text as a QR code", drawQR)
@@ -50,6 +50,8 @@ func (h filesAPI) adapters() map[*api.Operation]adapter {
 	return map[*api.Operation]adapter{
 		api.OpFind.Operation:        adapt(h.find),
 		api.OpRecent.Operation:      adapt(h.recent),
+		api.OpPhotoDays.Operation:   forward,
+		api.OpPhotos.Operation:      forward,
 		api.OpLog.Operation:         adapt(h.log),
 		api.OpShow.Operation:        adapt(h.show),
 		api.OpRollback.Operation:    withChanges(h.node, api.OpRollback),

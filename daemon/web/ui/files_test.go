@@ -83,7 +83,7 @@ func newFilesServer(t *testing.T, files map[string]string) filesServer {
 		return api.DriveEntry{Kind: api.DriveFile, Name: r.Path}, nil
 	})
 	api.OpDrivePhoto.Handle(node, func(ctx context.Context, r api.DrivePhotoRequest) (photo api.DrivePhoto, err error) {
-		if photo.Thumbnail, err = thumbnail.Make(ctx, []byte(files[string(r.File.Name)])); err != nil {
+		if photo.Thumbnail, err = thumbnail.Make(ctx, []byte(files[string(r.File.Name)]), thumbnail.Small); err != nil {
 			photo.Refusal = err.Error()
 		}
 		return photo, nil
@@ -231,7 +231,7 @@ func TestThumbnailEndpoint(t *testing.T) {
 	var result thumbnailResponse
 	s.post("thumbnail", `{"target": {"rel": "photo.png"}}`, &result)
 	config, err := jpeg.DecodeConfig(bytes.NewReader(result.JPEG))
-	if err != nil || config.Width != 320 || config.Height != 240 {
+	if err != nil || config.Width != 400 || config.Height != 300 {
 		t.Errorf("got %+v, error %v", config, err)
 	}
 	s.token = "wrong"

@@ -11,16 +11,26 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 )
 
-type thumbnailResponse struct {
-	JPEG []byte `json:"jpeg" doc:"At most 320 pixels wide and high."`
+type thumbnailRequest struct {
+	Target api.Target `json:"target"`
+	Rev    api.Rev    `json:"rev" doc:"The default is the head."`
+	Large  bool       `json:"large,omitempty" doc:"Asks for a preview that fills a screen."`
 }
 
-func (h filesAPI) thumbnail(ctx context.Context, v fileVersion) (thumbnailResponse, error) {
-	file, err := h.open(ctx, v)
+type thumbnailResponse struct {
+	JPEG []byte `json:"jpeg"`
+}
+
+func (h filesAPI) thumbnail(ctx context.Context, r thumbnailRequest) (thumbnailResponse, error) {
+	file, err := h.open(ctx, fileVersion{r.Target, r.Rev})
 	if err != nil {
 		return thumbnailResponse{}, err
 	}
-	photo, err := h.photo(ctx, file, api.PhotoThumbnail)
+	want := api.PhotoThumbnail
+	if r.Large {
+		want = api.PhotoPreview
+	}
+	photo, err := h.photo(ctx, file, want)
 	if photo.Refusal != "" {
 		err = newError(http.StatusUnprocessableEntity, photo.Refusal, "download the file to open it")
 	}

@@ -86,7 +86,7 @@ func (b *browser) tourAlbum(name string, files map[string]string) {
 	b.until("the order of the dates", `() => /b.jpg.*c.heic.*d.HEIC.*a.jpg.*e<img/s.test(document.body.innerText)`)
 	b.until("thumbnails", `() => {
 		const widths = [...document.querySelectorAll(".photos img")].map((img) => img.naturalWidth).join();
-		return widths.startsWith("320,160,320,320") || widths;
+		return widths.startsWith("400,200,400,400") || widths;
 	}`)
 	b.audit(name + "-grid")
 	for _, width := range []int64{375, 1280} {
