@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"sync"
 	"time"
 )
@@ -110,16 +109,10 @@ func thumbnailOrRefusal(ctx context.Context, image Image, size Size) (outcome, e
 	}
 }
 
-// Taken returns when a photo was taken, or zero if it does not say. It reads little of the file. The camera's
-// clock counts as local time, because few cameras record a zone, and their photos must mix with those of phones.
+// Taken is like ReadTaken, but remembers the answer.
 func (c *Cache) Taken(ctx context.Context, image Image) (time.Time, error) {
-	text, err := c.result(ctx, "taken", image, c.dating, func(ctx context.Context, image Image) (outcome, error) {
-		file := &blockReader{ctx: ctx, image: image, blocks: map[int64][]byte{}}
-		date := readDate(io.NewSectionReader(file, 0, image.Size))
-		return outcome{data: []byte(date), isProvisional: file.parsing > maxParsing}, file.err
-	})
-	taken, _ := time.ParseInLocation(exifLayout, string(text), time.Local) // An invalid date is none.
-	return taken, err
+	text, err := c.result(ctx, "taken", image, c.dating, takenOf)
+	return parseDate(string(text)), err
 }
 
 // result returns what compute makes of an image. Results are stored under kind, so change that to discard them.

@@ -41,6 +41,30 @@ func ReadDates[Photo any](ctx context.Context, photos []Photo, read func(context
 	return group.Wait() == nil
 }
 
+// ReadTaken returns when a photo or video was taken, or zero if it does not say. It reads little of the file, and
+// fails only if image.Read does. The camera's clock counts as local time, because few cameras record a zone, and
+// their photos must mix with those of phones. It is safe for concurrent use.
+func ReadTaken(ctx context.Context, image Image) (time.Time, error) {
+	date, err := takenOf(ctx, image)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return parseDate(string(date.data)), nil
+}
+
+// takenOf returns the text that parseDate takes.
+func takenOf(ctx context.Context, image Image) (outcome, error) {
+	file := &blockReader{ctx: ctx, image: image, blocks: map[int64][]byte{}}
+	date := readDate(io.NewSectionReader(file, 0, image.Size))
+	return outcome{data: []byte(date), isProvisional: file.parsing > maxParsing}, file.err
+}
+
+// parseDate returns zero for an invalid date.
+func parseDate(text string) time.Time {
+	taken, _ := time.ParseInLocation(exifLayout, text, time.Local)
+	return taken
+}
+
 // readDate returns the date in a file's EXIF data, or "".
 func readDate(file *io.SectionReader) (date string) {
 	_, _ = imagemeta.Decode(imagemeta.Options{ // A file that cannot be parsed has no date.
