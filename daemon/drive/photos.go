@@ -5,12 +5,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
+	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/drive/ondemand"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/thumbnail"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
+
+// backgroundOwner is the thumbnail.Image.Owner of background work. No share has such an ID.
+const backgroundOwner = "background"
 
 // Photo handles api.OpDrivePhoto.
 func (r *Reader) Photo(ctx context.Context, req api.DrivePhotoRequest) (api.DrivePhoto, error) {
@@ -25,7 +34,7 @@ func (r *Reader) Photo(ctx context.Context, req api.DrivePhotoRequest) (api.Driv
 // empty. Each has its own turn. It fails like ReadTo.
 func (r *Reader) PhotoFor(ctx context.Context, owner string, f id.Folder, file api.DriveEntry, want api.PhotoPart,
 ) (photo api.DrivePhoto, err error) {
-	image, err := r.imageOf(owner, f, file)
+	image, err := r.imageOf(owner, f, file, want)
 	if err != nil {
 		return photo, err
 	}
@@ -45,7 +54,37 @@ func (r *Reader) PhotoFor(ctx context.Context, owner string, f id.Folder, file a
 	return photo, err
 }
 
-func (r *Reader) imageOf(owner string, f id.Folder, file api.DriveEntry) (thumbnail.Image, error) {
+// ReadTaken returns when a photo or video was taken, or zero if it does not say. It is for background work, so it
+// reads no backup, and keeps nothing. It fails like ReadTo.
+func (r *Reader) ReadTaken(ctx context.Context, f id.Folder, file entry.Version) (time.Time, error) {
+	image, err := r.imageOf(backgroundOwner, f, EntryOf(file), api.PhotoTaken)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return thumbnail.ReadTaken(ctx, image)
+}
+
+// PrepareThumbnail makes a file's thumbnail at a low priority, unless the read cache has it. It returns nil if the file
+// can have none, and an error if another attempt may succeed.
+func (r *Reader) PrepareThumbnail(ctx context.Context, f id.Folder, file entry.Version) error {
+	image, err := r.imageOf(backgroundOwner, f, EntryOf(file), api.PhotoThumbnail)
+	if err != nil || r.photos.Has(image, thumbnail.Small) {
+		return err
+	}
+	// A new file is usually on its way here. Pulling it for the thumbnail would transfer it twice.
+	content := chunks.File{Size: file.Size, Content: file.Hash, Manifest: file.Manifest}
+	if !r.opts.Chunks.For(f).SeemsStored(ctx, content) {
+		return ondemand.ErrUnavailable
+	}
+	_, err = r.photos.Get(ctx, image, thumbnail.Small)
+	if errors.Is(err, thumbnail.ErrNone) && r.photos.Has(image, thumbnail.Small) { // The refusal is final.
+		return nil
+	}
+	return err
+}
+
+// imageOf returns a file in the form that package thumbnail takes, with the right store for the part that is wanted.
+func (r *Reader) imageOf(owner string, f id.Folder, file api.DriveEntry, want api.PhotoPart) (thumbnail.Image, error) {
 	name := string(file.Name)
 	content, err := r.contentOf(f, file, name)
 	if err != nil {
@@ -54,16 +93,34 @@ func (r *Reader) imageOf(owner string, f id.Folder, file api.DriveEntry) (thumbn
 	// A guest can claim any hash for its file, so the manifest is part of the identity. So is the entry: otherwise someone
 	// could upload a photo, and learn from a fast answer that the folder has it somewhere out of their sight.
 	identity := fmt.Sprint(f, content.Epoch.Purges, content.Entry, file.Size, file.Hash, file.Manifest)
-	image := thumbnail.Image{Owner: owner, Name: name, Content: identity, Size: file.Size}
-	if !content.Uncached {
-		// If a purge ends this epoch while the image is being decoded, the cache refuses the result.
+	image := thumbnail.Image{Owner: owner, IsBackground: owner == backgroundOwner, Name: name, Content: identity, Size: file.Size}
+	// If a purge ends this epoch while the image is being decoded, the cache refuses the result.
+	switch {
+	case content.Uncached:
+	case want == api.PhotoThumbnail:
+		image.Store = r.opts.Cache.Lasting(content.Epoch)
+	default:
 		image.Store = r.opts.Cache.Derived(content.Epoch)
 	}
-	content.Uncached = true // The originals of a large album would push its thumbnails out.
-	image.Read = func(ctx context.Context, offset, length int64) ([]byte, error) {
+	content.Uncached = true // The originals of a large album would push everything else out.
+	image.Read = func(ctx context.Context, offset, length int64) (_ []byte, err error) {
 		data := bytes.NewBuffer(make([]byte, 0, max(length, 0)))
-		err := r.fetch(ctx, content, name, offset, length, data)
+		if image.IsBackground {
+			err = r.background.Read(ctx, content, offset, offset+length, data)
+		} else {
+			err = r.fetch(ctx, content, name, offset, length, data)
+		}
 		return data.Bytes(), err
 	}
 	return image, nil
+}
+
+// withoutBackups is a fetch.Puller that reads only the disks of peers.
+type withoutBackups struct{ puller fetch.Puller }
+
+// Pull implements fetch.Puller.
+func (w withoutBackups) Pull(
+	ctx context.Context, f id.Folder, prefer []id.Node, want []fetch.Want, got func(int, []byte) error,
+) (missing []int, err error) {
+	return w.puller.Pull(peers.WithoutBackups(ctx), f, prefer, want, got)
 }

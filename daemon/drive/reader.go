@@ -39,7 +39,9 @@ type ReaderOptions struct {
 type Reader struct {
 	opts    ReaderOptions
 	fetcher *ondemand.Fetcher
-	photos  *thumbnail.Cache
+	// background is the fetcher for reads that nobody waits for. It reads no backups.
+	background *ondemand.Fetcher
+	photos     *thumbnail.Cache
 
 	mu       sync.Mutex
 	unpurged map[versionInEpoch]bool
@@ -54,13 +56,17 @@ type versionInEpoch struct {
 // NewReader returns a Reader, which must be closed before the stores are.
 func NewReader(o ReaderOptions) *Reader {
 	return &Reader{
-		opts: o, fetcher: ondemand.New(o.Chunks, o.Cache, o.Puller), photos: thumbnail.NewCache(),
-		unpurged: make(map[versionInEpoch]bool),
+		opts: o, fetcher: ondemand.New(o.Chunks, o.Cache, o.Puller),
+		background: ondemand.New(o.Chunks, o.Cache, withoutBackups{o.Puller}),
+		photos:     thumbnail.NewCache(), unpurged: make(map[versionInEpoch]bool),
 	}
 }
 
 // Close stops reading ahead, and waits until that is done.
-func (r *Reader) Close() { r.fetcher.Close() }
+func (r *Reader) Close() {
+	r.fetcher.Close()
+	r.background.Close()
+}
 
 // Read handles api.OpDriveRead. It calls start only when it has the first byte.
 func (r *Reader) Read(ctx context.Context, req api.DriveReadRequest, start func(api.CatInfo) io.Writer) error {

@@ -97,6 +97,8 @@ func (n *node) api() api.Handlers {
 	api.OpDriveRead.Handle(h, n.reader.Read)
 	api.OpDrivePhoto.Handle(h, n.reader.Photo)
 	api.OpDriveChange.Handle(h, n.writer.Change)
+	api.OpPhotoDays.Handle(h, n.photos.Days)
+	api.OpPhotos.Handle(h, n.photos.List)
 
 	api.OpPurge.Handle(h, n.purger.Purge)
 	api.OpPurges.Handle(h, n.purger.Purges)

@@ -5,6 +5,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/drive"
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/history/author"
+	"github.com/lockstep-sync/lockstep/daemon/history/catalog"
 	"github.com/lockstep-sync/lockstep/daemon/history/conflicts"
 	"github.com/lockstep-sync/lockstep/daemon/history/rewind"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -22,6 +23,7 @@ type historyLayer struct {
 	trees  *drive.Trees
 	reader *drive.Reader
 	writer *drive.Writer
+	photos *catalog.Photos
 }
 
 // newHistoryLayer returns a layer that must be closed before the stores are.
@@ -62,6 +64,10 @@ func newHistoryLayer(
 	l.writer = drive.NewWriter(drive.WriterOptions{
 		Trees: l.trees, Machine: stores.machine, Local: stores.local, Chunks: stores.chunks,
 		Proposer: consensus.proposer, ReadTo: l.reader.ReadTo, SpoolDir: env.spoolDir(), Reserve: env.settings.Reserve,
+	})
+	l.photos = catalog.NewPhotos(catalog.PhotosOptions{
+		Machine: stores.machine, Cache: storage.readCache, Files: l.reader, IsPrivate: folders.registry.IsPrivate,
+		IsServer: func() bool { return network.members.IsServer(env.self) }, Log: env.log,
 	})
 
 	consensus.handlers.queueGrew = append(consensus.handlers.queueGrew, l.trees.QueueGrew)

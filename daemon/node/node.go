@@ -161,6 +161,7 @@ func (n *node) serve(ctx context.Context, serveAPI func(context.Context, api.Han
 		n.collector.Run,
 		n.forecast.Run,
 		n.purger.Run,
+		n.photos.Run,
 		n.observer.Run,
 		n.alerts.Run,
 		status.NewConnectionLog(n.reporter.Cluster, n.changes, n.log).Run,

@@ -101,7 +101,8 @@ func accessOptions(
 	return access.Options{
 		Machine: stores.machine, Reader: hist.reader, Writer: hist.writer, Receiver: receiver,
 		Now: consensus.quorum.LeaderTime, CheckInformed: guests.CheckInformed, Touch: guests.Touch, ServesApps: apps.IsOpen,
-		History: hist.history.CommittedOnly(), Rewind: hist.rewind, Alerts: consensus.alerts, Log: env.log,
+		History: hist.history.CommittedOnly(), Rewind: hist.rewind, Photos: hist.photos,
+		Alerts: consensus.alerts, Log: env.log,
 		HasLeader: func() bool { return !consensus.quorum.Leader().IsZero() },
 		Uploads:   resumable.Open(spool.Dir{Path: env.home.Path(home.SharedUploadsDir), Reserve: env.settings.Reserve}),
 	}

@@ -1,10 +1,3 @@
-// Package catalog answers two questions that history cannot answer quickly: whether anything below a directory has
-// changed, and how large a directory is. Apps that sync ask both all the time.
-//
-// The catalog is only in memory. It reads a folder's new revisions when it is asked about that folder, so it adds
-// nothing to a commit, and costs nothing on a machine that serves no apps. Whenever it cannot tell what has changed, as
-// after a restart, it starts again and treats every directory as changed. Apps then list each directory once more, and
-// transfer nothing.
 package catalog
 
 import (

@@ -4,7 +4,10 @@
 // Nothing counts on them: they are no copy of history, and are never given to peers. So any of them can be
 // deleted at any time, and the least recently used go first.
 //
-// Each object is a file, FOLDER.PURGES/ID, whose modification time is about when it was last used. Files are
+// The thumbnails of a library take hours to make, and one film would push them all out. So the cache has a second shelf
+// for *lasting* objects. They do not count towards its size, and are the last to go when the disk is short of space.
+//
+// Each object is a file, FOLDER.PURGES/ID or ID.lasting, whose modification time is about when it was last used. Files are
 // not synced. They are verified whenever they are read, so a crash costs at most another download.
 package readcache
 
@@ -37,6 +40,9 @@ const (
 	measureAge = 100 * time.Millisecond
 	// touchAge is how much older than its last use a file's time may be.
 	touchAge = 10 * time.Minute
+	// Lasting objects take at most 1/lastingShare of the disk, because nothing else removes those of deleted files.
+	lastingShare  = 10
+	lastingSuffix = ".lasting"
 )
 
 // An Epoch is a folder between two purges. A purge ends it, and all that was cached in it goes.
@@ -62,7 +68,7 @@ func parseEpoch(name string) (Epoch, bool) {
 type Options struct {
 	// Dir is created when it is first needed. Its parent must exist.
 	Dir string
-	// Size is the most bytes to store.
+	// Size is the most bytes to store, apart from lasting objects.
 	Size int64
 	// Reserve is that of the disk. The cache leaves twice as much free, so that it never crowds out history.
 	Reserve vfs.Reserve
@@ -78,21 +84,28 @@ type Cache struct {
 	// writing is read-locked while a file is added, and locked while directories are removed. It comes before mu.
 	writing sync.RWMutex
 
-	mu      sync.Mutex
-	objects map[key]*list.Element
-	byUse   list.List      // of *object, the least recently used first
-	dirs    map[Epoch]bool // those that exist
-	used    int64          // bytes, including those being written
-	limit   int64          // bytes, as of measured
+	mu                sync.Mutex
+	objects           map[key]*list.Element
+	ordinary, lasting shelf
+	dirs              map[Epoch]bool // those that exist
+	// room is the bytes that the disk has for both shelves together, which can be negative, and disk is its size.
+	room, disk int64
 	// measured is when the disk was last measured.
 	measured time.Time
 	// purges is the last argument of Retain.
 	purges map[id.Folder]uint64
 }
 
+// shelf has the objects that make room for each other.
+type shelf struct {
+	byUse list.List // of *object, the least recently used first
+	used  int64     // bytes, including those being written
+}
+
 type key struct {
 	Epoch
-	id id.Digest
+	id        id.Digest
+	isLasting bool
 }
 
 type object struct {
@@ -116,7 +129,24 @@ func New(o Options) *Cache {
 }
 
 func (c *Cache) dir(e Epoch) string { return filepath.Join(c.opts.Dir, e.name()) }
-func (c *Cache) path(k key) string  { return filepath.Join(c.dir(k.Epoch), k.id.String()) }
+
+func (c *Cache) path(k key) string {
+	name := k.id.String()
+	if k.isLasting {
+		name += lastingSuffix
+	}
+	return filepath.Join(c.dir(k.Epoch), name)
+}
+
+func (c *Cache) shelfOf(k key) *shelf {
+	if k.isLasting {
+		return &c.lasting
+	}
+	return &c.ordinary
+}
+
+// used returns the bytes of both shelves. The caller must hold mu.
+func (c *Cache) used() int64 { return c.ordinary.used + c.lasting.used }
 
 func onDisk(size int64) int64 { return (size + blockBytes - 1) / blockBytes * blockBytes }
 
@@ -138,8 +168,9 @@ func (c *Cache) load() {
 		c.dirs[e] = true
 		files, _ := os.ReadDir(c.dir(e))
 		for _, file := range files {
-			k := key{Epoch: e}
-			if k.id.UnmarshalText([]byte(file.Name())) != nil {
+			name, isLasting := strings.CutSuffix(file.Name(), lastingSuffix)
+			k := key{Epoch: e, isLasting: isLasting}
+			if k.id.UnmarshalText([]byte(name)) != nil {
 				continue
 			}
 			if info, err := file.Info(); err == nil {
@@ -149,21 +180,24 @@ func (c *Cache) load() {
 	}
 	slices.SortFunc(all, func(a, b *object) int { return a.touched.Compare(b.touched) })
 	for _, o := range all {
-		c.objects[o.key] = c.byUse.PushBack(o)
-		c.used += o.bytes
+		s := c.shelfOf(o.key)
+		c.objects[o.key] = s.byUse.PushBack(o)
+		s.used += o.bytes
 	}
 }
 
 // Has reports whether an object is stored. Get may still find it to be damaged.
-func (c *Cache) Has(e Epoch, d id.Digest) bool {
+func (c *Cache) Has(e Epoch, d id.Digest) bool { return c.has(key{Epoch: e, id: d}) }
+
+func (c *Cache) has(k key) bool {
 	c.lock()
 	defer c.mu.Unlock()
-	return c.objects[key{e, d}] != nil
+	return c.objects[k] != nil
 }
 
 // Get returns the verified content of an object, or false.
 func (c *Cache) Get(e Epoch, kind chunks.Kind, d id.Digest) ([]byte, bool) {
-	return c.read(key{e, d}, func(data []byte) bool { return chunks.Verify(kind, d, data) == nil })
+	return c.read(key{Epoch: e, id: d}, func(data []byte) bool { return chunks.Verify(kind, d, data) == nil })
 }
 
 // read returns an object's file, or evicts it if it is damaged.
@@ -175,12 +209,17 @@ func (c *Cache) read(k key, isIntact func([]byte) bool) ([]byte, bool) {
 	if err == nil && isIntact(data) {
 		return data, true
 	}
+	c.remove(k)
+	return nil, false
+}
+
+// remove evicts an object, if there is one.
+func (c *Cache) remove(k key) {
 	c.lock()
 	defer c.mu.Unlock()
 	if element := c.objects[k]; element != nil {
 		c.evict(element)
 	}
-	return nil, false
 }
 
 // use makes an object the most recently used, and reports whether there is one.
@@ -191,7 +230,7 @@ func (c *Cache) use(k key) bool {
 	if element == nil {
 		return false
 	}
-	c.byUse.MoveToBack(element)
+	c.shelfOf(k).byUse.MoveToBack(element)
 	if o := element.Value.(*object); time.Since(o.touched) > touchAge {
 		o.touched = time.Now()
 		_ = os.Chtimes(c.path(k), o.touched, o.touched) // It only orders the evictions after a restart.
@@ -200,25 +239,28 @@ func (c *Cache) use(k key) bool {
 }
 
 // Put stores a verified object, unless there is no room, its epoch has ended or the disk fails.
-func (c *Cache) Put(e Epoch, d id.Digest, data []byte) {
+func (c *Cache) Put(e Epoch, d id.Digest, data []byte) { c.put(key{Epoch: e, id: d}, data) }
+
+func (c *Cache) put(k key, data []byte) {
 	c.writing.RLock()
 	defer c.writing.RUnlock()
-	o := &object{key: key{e, d}, bytes: onDisk(int64(len(data))), touched: time.Now()}
+	o := &object{key: k, bytes: onDisk(int64(len(data))), touched: time.Now()}
 	if !c.makeRoom(o) {
 		return
 	}
 	err := c.write(o.key, data)
 	c.lock()
 	defer c.mu.Unlock()
+	s := c.shelfOf(k)
 	switch {
 	case err != nil:
 		c.opts.Log.Debug("cannot write to the read cache", "error", err)
 		_ = os.Remove(c.path(o.key)) // It may not have been created.
-		c.used -= o.bytes
+		s.used -= o.bytes
 	case c.objects[o.key] != nil:
-		c.used -= o.bytes
+		s.used -= o.bytes
 	default:
-		c.objects[o.key] = c.byUse.PushBack(o)
+		c.objects[o.key] = s.byUse.PushBack(o)
 	}
 }
 
@@ -229,12 +271,14 @@ func (c *Cache) makeRoom(o *object) bool {
 	if o.Purges < c.purges[o.Folder] || c.objects[o.key] != nil {
 		return false
 	}
-	limit := c.currentLimit()
-	c.shrink(limit - o.bytes)
-	if c.used+o.bytes > limit {
+	c.measure()
+	s := c.shelfOf(o.key)
+	s.used += o.bytes
+	c.shrinkToLimits()
+	if s.used > c.limitOf(s) {
+		s.used -= o.bytes
 		return false
 	}
-	c.used += o.bytes
 	c.dirs[o.Epoch] = true
 	return true
 }
@@ -250,27 +294,41 @@ func (c *Cache) write(k key, data []byte) error {
 	return os.WriteFile(c.path(k), data, 0o600)
 }
 
-// currentLimit returns the bytes that the cache may take, which can be negative. The caller must hold mu.
-func (c *Cache) currentLimit() int64 {
+// measure brings room and disk up to date. The caller must hold mu, as for the methods down to forget.
+func (c *Cache) measure() {
 	if time.Since(c.measured) < measureAge {
-		return c.limit
+		return
 	}
 	c.measured = time.Now()
-	c.limit = c.opts.Size
-	free, total, err := c.space()
-	if err != nil || total == 0 {
-		return c.limit // If such a disk fills up, a write fails.
-	}
 	const largest = math.MaxInt64 / 4 // Some network filesystems report the largest possible number.
+	free, total, err := c.space()
+	if err != nil || total == 0 { // If such a disk fills up, a write fails.
+		c.room = largest
+		c.disk = largest
+		return
+	}
 	leave := max(2*int64(min(c.opts.Reserve.Of(total), largest)), minFree)
-	c.limit = min(c.limit, c.used+int64(min(free, largest))-leave)
-	return c.limit
+	c.room = c.used() + int64(min(free, largest)) - leave
+	c.disk = int64(min(total, largest))
 }
 
-// shrink evicts objects until at most limit bytes are used, or none is left. The caller must hold mu.
-func (c *Cache) shrink(limit int64) {
-	for c.used > limit && c.byUse.Len() > 0 {
-		c.evict(c.byUse.Front())
+// limitOf returns the bytes that a shelf may take, which can be negative.
+func (c *Cache) limitOf(s *shelf) int64 {
+	if s == &c.lasting {
+		return min(c.disk/lastingShare, c.room)
+	}
+	return min(c.opts.Size, c.room-c.lasting.used)
+}
+
+func (c *Cache) shrinkToLimits() {
+	c.shrink(&c.lasting, c.limitOf(&c.lasting))
+	c.shrink(&c.ordinary, c.limitOf(&c.ordinary))
+}
+
+// shrink evicts objects until a shelf uses at most limit bytes, or is empty.
+func (c *Cache) shrink(s *shelf, limit int64) {
+	for s.used > limit && s.byUse.Len() > 0 {
+		c.evict(s.byUse.Front())
 	}
 }
 
@@ -280,9 +338,11 @@ func (c *Cache) evict(element *list.Element) {
 }
 
 func (c *Cache) forget(element *list.Element) *object {
-	o := c.byUse.Remove(element).(*object)
+	o := element.Value.(*object)
+	s := c.shelfOf(o.key)
+	s.byUse.Remove(element)
+	s.used -= o.bytes
 	delete(c.objects, o.key)
-	c.used -= o.bytes
 	return o
 }
 
@@ -290,15 +350,16 @@ func (c *Cache) forget(element *list.Element) *object {
 func (c *Cache) Size() int64 {
 	c.lock()
 	defer c.mu.Unlock()
-	return c.used
+	return c.used()
 }
 
 // Trim gives back the space that other users of the disk have come to need. It costs nothing if the cache is empty.
 func (c *Cache) Trim() {
 	c.lock()
 	defer c.mu.Unlock()
-	if c.used > 0 {
-		c.shrink(c.currentLimit())
+	if c.used() > 0 {
+		c.measure()
+		c.shrinkToLimits()
 	}
 }
 
@@ -306,9 +367,10 @@ func (c *Cache) Trim() {
 func (c *Cache) Clear() int64 {
 	c.lock()
 	defer c.mu.Unlock()
-	before := c.used
-	c.shrink(0)
-	return before - c.used
+	before := c.used()
+	c.shrink(&c.ordinary, 0)
+	c.shrink(&c.lasting, 0)
+	return before - c.used()
 }
 
 // Retain deletes all but the current epochs, given the number of purges of each folder that exists. Objects of

@@ -64,7 +64,7 @@ func TestOrderSurvivesARestart(t *testing.T) {
 	put(c, docs, "abc")
 	for i, name := range "abc" {
 		then := time.Now().Add(time.Duration(i-5) * time.Hour)
-		if err := os.Chtimes(c.path(key{docs, id.Sum(block(name))}), then, then); err != nil {
+		if err := os.Chtimes(c.path(key{Epoch: docs, id: id.Sum(block(name))}), then, then); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -78,7 +78,7 @@ func TestDamagedFileIsDropped(t *testing.T) {
 	c := newCache(t.TempDir(), 3)
 	put(c, docs, "ab")
 	a := id.Sum(block('a'))
-	if err := os.WriteFile(c.path(key{docs, a}), block('x'), 0o600); err != nil {
+	if err := os.WriteFile(c.path(key{Epoch: docs, id: a}), block('x'), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, ok := c.Get(docs, chunks.Chunk, a); ok {
@@ -156,7 +156,7 @@ func TestDerivedObjects(t *testing.T) {
 	if got, _ := derived.Load("kept"); string(got) != "thumbnail" {
 		t.Errorf("after a restart: %q", got)
 	}
-	if err := os.Truncate(c.path(key{docs, derivedID("torn")}), 35); err != nil {
+	if err := os.Truncate(c.path(key{Epoch: docs, id: derivedID("torn")}), 35); err != nil {
 		t.Fatal(err)
 	}
 	if got, ok := derived.Load("torn"); ok {
@@ -169,4 +169,29 @@ func TestDerivedObjects(t *testing.T) {
 	if left, _ := os.ReadDir(c.opts.Dir); len(left) > 0 {
 		t.Errorf("after a purge: %v", left)
 	}
+}
+
+func TestLastingObjectsGoOnlyWhenTheDiskIsShort(t *testing.T) {
+	dir := t.TempDir()
+	newCache(dir, 2).Lasting(docs).Save("thumbnail", []byte("small"))
+	c := newCache(dir, 2)
+	room := 10
+	c.space = func() (uint64, uint64, error) {
+		files, _ := os.ReadDir(c.dir(docs))
+		return uint64(minFree + int64(room-len(files))*blockBytes), 1 << 40, nil
+	}
+	check := func(when string, wantBlocks int64, wantLasting bool) {
+		t.Helper()
+		c.measured = time.Time{}
+		c.Trim()
+		if _, ok := c.Lasting(docs).Load("thumbnail"); ok != wantLasting || c.Size() != wantBlocks*blockBytes {
+			t.Errorf("%s, the cache has %d bytes, and the thumbnail: %v", when, c.Size(), ok)
+		}
+	}
+	put(c, docs, "abcdef")
+	check("when it is full", 3, true)
+	room = 1
+	check("with room for one", 1, true)
+	room = 0
+	check("without room", 0, false)
 }

@@ -79,6 +79,14 @@ func (o *Objects) PullObjects(
 	return missing, nil
 }
 
+type withoutBackupsKey struct{}
+
+// WithoutBackups returns a context whose pulls read only the disks of peers. It is for work that nobody has asked for,
+// which must not run up the bill of a bucket.
+func WithoutBackups(ctx context.Context) context.Context {
+	return context.WithValue(ctx, withoutBackupsKey{}, true)
+}
+
 // pullFromAny tries each kind of source in turn.
 func (o *Objects) pullFromAny(
 	ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(int, Object) error,
@@ -90,6 +98,9 @@ func (o *Objects) pullFromAny(
 		return func(ctx context.Context, want []Want, got func(int, Object) error) ([]int, error) {
 			return o.pull(ctx, folder, prefer, backup, want, got)
 		}
+	}
+	if ctx.Value(withoutBackupsKey{}) != nil {
+		return fromPeers(false)(ctx, want, got)
 	}
 	fromBackups := func(ctx context.Context, want []Want, got func(int, Object) error) ([]int, error) {
 		return o.readBackups(ctx, want, func(i int, data []byte) error { return got(i, Object{Data: data}) })

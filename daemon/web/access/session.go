@@ -253,6 +253,8 @@ func (s *Session) operations() api.Handlers {
 	api.OpList.Handle(h, past.list)
 	api.OpFind.Handle(h, names.find)
 	api.OpRecent.Handle(h, names.recent)
+	api.OpPhotoDays.Handle(h, names.photoDays)
+	api.OpPhotos.Handle(h, names.photos)
 	api.OpLog.Handle(h, past.log)
 	api.OpShow.Handle(h, past.show)
 	api.OpUndo.Handle(h, past.undo)

@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/history/search"
@@ -21,6 +22,43 @@ func (o findOperations) recent(ctx context.Context, r api.RecentRequest) (api.Re
 	return acrossFolders(ctx, o.session, r.Folder, func(folders []string) (api.RecentResult, error) {
 		return o.session.shares.opts.History.Recent(ctx, api.RecentRequest{Folders: folders, Limit: r.Limit})
 	})
+}
+
+func (o findOperations) photoDays(ctx context.Context, r api.PhotoDaysRequest) (api.PhotoDays, error) {
+	return acrossChosenFolders(o.session, r.Folders, func(folders []string) (api.PhotoDays, error) {
+		return o.session.shares.opts.Photos.Days(ctx, api.PhotoDaysRequest{Folders: folders, Known: r.Known})
+	})
+}
+
+func (o findOperations) photos(ctx context.Context, r api.PhotosRequest) (api.PhotoPage, error) {
+	return acrossChosenFolders(o.session, r.Folders, func(folders []string) (api.PhotoPage, error) {
+		request := api.PhotosRequest{Folders: folders, Day: r.Day, Skip: r.Skip, Limit: r.Limit}
+		return o.session.shares.opts.Photos.List(ctx, request)
+	})
+}
+
+// acrossChosenFolders is like acrossFolders for a quick read, which need not take turns. It gives read the session's
+// folders that are among the chosen ones, or all of them if chosen is nil.
+func acrossChosenFolders[Result any](s *Session, chosen []string, read func([]string) (Result, error)) (Result, error) {
+	var none Result
+	accesses, err := s.accesses()
+	if err != nil {
+		return none, err
+	}
+	names := []string{} // nil would mean every folder of the cluster.
+	for _, a := range accesses {
+		if chosen == nil || slices.Contains(chosen, a.folder) {
+			names = append(names, a.folder)
+		}
+	}
+	result, err := read(names)
+	if err != nil {
+		return none, err
+	}
+	if err := checkAll(accesses); err != nil {
+		return none, err
+	}
+	return result, nil
 }
 
 // acrossFolders calls read with the names of the session's folders, or only with the given one.

@@ -74,6 +74,7 @@ type Options struct {
 	// History must have neither queued saves nor checkpoints.
 	History *history.Library
 	Rewind  *rewind.Service
+	Photos  *catalog.Photos
 	Alerts  Alerts
 	// HasLeader reports whether changes can be committed.
 	HasLeader func() bool
