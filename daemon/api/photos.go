@@ -20,7 +20,8 @@ var (
 
 // PhotoDaysRequest asks for an overview of some folders.
 type PhotoDaysRequest struct {
-	// Folders is nil for all folders, except other people's own. Names that the caller has no folder for are ignored.
+	// Folders is nil for all folders, except other people's own. A name that no folder has is ignored, but a
+	// person's device may name only its own folders.
 	Folders []string `json:"folders,omitzero"`
 	// Known is the Version of an earlier answer, or empty.
 	Known string `json:"known,omitempty"`

@@ -166,7 +166,7 @@ func TestSessionOperationsArePinned(t *testing.T) {
 	const both = "drive/change drive/list drive/photo drive/read drive/stat find "
 	for want, c := range map[string]sessionUser{
 		both + "undo": f.browser(api.ShareAddRequest{Name: "Sam Müller", Write: true}),
-		both + "list log recent rollback share/link share/rm shares show undelete undo": f.device("phone", true),
+		both + "list log photos/days photos/list recent rollback share/link share/rm shares show undelete undo": f.device("phone", true),
 	} {
 		var offered []string
 		for _, op := range api.Operations() {
@@ -187,7 +187,7 @@ func TestSessionReachesNoOtherFolder(t *testing.T) {
 	f.save(taxes, "income")
 	phone := f.device("phone", true)
 	ask := func(op *api.Operation, folder string, target api.Target) error {
-		body, err := json.Marshal(map[string]any{"folder": folder, "query": "income", "rev": number(1)})
+		body, err := json.Marshal(map[string]any{"folder": folder, "folders": []string{folder}, "query": "income", "rev": number(1)})
 		f.must(err)
 		call := api.NewCall(op)
 		_ = json.Unmarshal(body, call.Request) // Some requests have other types under these names.

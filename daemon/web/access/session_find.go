@@ -37,8 +37,8 @@ func (o findOperations) photos(ctx context.Context, r api.PhotosRequest) (api.Ph
 	})
 }
 
-// acrossChosenFolders is like acrossFolders for a quick read, which need not take turns. It gives read the session's
-// folders that are among the chosen ones, or all of them if chosen is nil.
+// acrossChosenFolders is like acrossFolders for a quick read, which need not take turns. It gives read the chosen
+// folders, or all that the session has if chosen is nil.
 func acrossChosenFolders[Result any](s *Session, chosen []string, read func([]string) (Result, error)) (Result, error) {
 	var none Result
 	accesses, err := s.accesses()
@@ -50,6 +50,9 @@ func acrossChosenFolders[Result any](s *Session, chosen []string, read func([]st
 		if chosen == nil || slices.Contains(chosen, a.folder) {
 			names = append(names, a.folder)
 		}
+	}
+	if slices.ContainsFunc(chosen, func(name string) bool { return !slices.Contains(names, name) }) {
+		return none, errNoFolder
 	}
 	result, err := read(names)
 	if err != nil {

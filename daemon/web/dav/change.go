@@ -166,11 +166,11 @@ func (c *call) mkcol(target *api.DriveEntry) error {
 	return nil
 }
 
-// create makes a change that puts something at change.Path. For Nextcloud's apps, it first makes the directories above
-// that path. When someone deletes a directory, the desktop client may keep it for the sake of its conflict copies. It then
-// sends new files there without making the directory again, and would be refused forever.
+// create makes a change that puts something at change.Path. For Nextcloud's desktop client, it first makes the
+// directories above that path. When someone deletes a directory, that client may keep it for the sake of its conflict
+// copies. It then sends new files there without making the directory again, and would be refused forever.
 func (c *call) create(change api.DriveChange, data io.Reader) (api.DriveEntry, error) {
-	if c.isNextcloud() {
+	if c.isNextcloud() && strings.Contains(c.r.UserAgent(), "mirall/") { // That is the client's own name for itself.
 		if err := c.makeDirectories(id.Path(change.Path).Dir()); err != nil {
 			return api.DriveEntry{}, err
 		}
