@@ -153,6 +153,7 @@ need_test_tools() {
   need_debian e2fsprogs test -x /sbin/mkfs.ext4 || true
   need_debian man-db command -v man || true
   need_debian systemd command -v systemd-analyze || true
+  need_debian libvips-tools command -v vips || true
   need_promtool || true
   go mod download
 }

@@ -39,13 +39,15 @@ func TestSlowImagesHoldUpOnlyTheirOwner(t *testing.T) {
 			return nil, ctx.Err()
 		}
 		for i := range 10 {
-			go cache.Get(t.Context(), Image{Owner: "slow", Content: fmt.Sprint(i), Read: stall}, Small)
+			go cache.Get(t.Context(), Image{Owner: "slow", Content: fmt.Sprint(i), Size: 1, Read: stall}, Small)
 		}
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		read := func(context.Context, int64, int64) ([]byte, error) { return photo(t, 1), nil }
-		if _, err := cache.Get(ctx, Image{Owner: "other", Content: "0", Read: read}, Small); err != nil {
+		other := counted(photo(t, 1), new(int64))
+		other.Owner = "other"
+		other.Content = "0"
+		if _, err := cache.Get(ctx, other, Small); err != nil {
 			t.Error(err)
 		}
 	})

@@ -3,6 +3,7 @@ package thumbnail
 import (
 	"bytes"
 	"encoding/binary"
+	"io"
 	"iter"
 )
 
@@ -36,6 +37,7 @@ type jpegHeader struct {
 // file cannot show one kind of frame to this function and another to the decoder.
 func scanJPEG(data []byte) (header jpegHeader) {
 	rest, ok := bytes.CutPrefix(data, []byte{0xff, 0xd8})
+	hasEXIF := false
 	for ok && len(rest) >= 4 && rest[0] == 0xff {
 		marker := rest[1]
 		end := 2 + int(binary.BigEndian.Uint16(rest[2:]))
@@ -48,8 +50,9 @@ func scanJPEG(data []byte) (header jpegHeader) {
 			header.subsampled = isSubsampled(rest[4:end])
 			return header
 		case markerEXIF:
-			if tiff, isEXIF := bytes.CutPrefix(rest[4:end], []byte("Exif\x00\x00")); isEXIF {
-				header.orientation = orientationOf(tiff)
+			if exif, isEXIF := bytes.CutPrefix(rest[4:end], []byte("Exif\x00\x00")); isEXIF && !hasEXIF {
+				hasEXIF = true // A crafted file has thousands.
+				header.orientation = orientationOf(exif)
 			}
 		case markerHuffman, markerQuantize, markerRestart, markerComment:
 		default:
@@ -129,28 +132,7 @@ func (h jpegHeader) maxScans() int {
 }
 
 // orientationOf returns the orientation in the first directory of EXIF data, or 0.
-func orientationOf(tiff []byte) uint16 {
-	const (
-		orientationTag = 0x0112
-		fieldSize      = 12
-	)
-	if len(tiff) < 8 {
-		return 0
-	}
-	var order binary.ByteOrder = binary.BigEndian
-	if tiff[0] == 'I' {
-		order = binary.LittleEndian
-	}
-	start := int64(order.Uint32(tiff[4:]))
-	if start+2 > int64(len(tiff)) {
-		return 0
-	}
-	fields := tiff[start+2:]
-	for range min(int(order.Uint16(tiff[start:])), len(fields)/fieldSize) {
-		if order.Uint16(fields) == orientationTag {
-			return order.Uint16(fields[8:])
-		}
-		fields = fields[fieldSize:]
-	}
-	return 0
+func orientationOf(exif []byte) uint16 {
+	file := io.NewSectionReader(bytes.NewReader(exif), 0, int64(len(exif)))
+	return uint16(newTIFF(file).firstDirectory()[tagOrientation].value)
 }

@@ -14,8 +14,8 @@ const (
 	// A date is sought in at most maxBlocks parts of a file. Cameras put it in the first.
 	blockBytes = 64 << 10
 	maxBlocks  = 4
-	// maxReads stops a crafted file that sends the parser in circles. The parser reads 4 KiB at a time.
-	maxReads = 256
+	// readsPerBlock stops a crafted file that sends the parser in circles. The parser of EXIF reads 4 KiB at a time.
+	readsPerBlock = 64
 	// maxParsing stops one that keeps it busy between reads. The time to fetch blocks does not count.
 	maxParsing = time.Second
 	// datesAtOnce hides some of the delay when photos come from another machine.
@@ -54,21 +54,53 @@ func ReadTaken(ctx context.Context, image Image) (time.Time, error) {
 
 // takenOf returns the text that parseDate takes.
 func takenOf(ctx context.Context, image Image) (outcome, error) {
-	file := &blockReader{ctx: ctx, image: image, blocks: map[int64][]byte{}}
-	date := readDate(io.NewSectionReader(file, 0, image.Size))
-	return outcome{data: []byte(date), isProvisional: file.parsing > maxParsing}, file.err
+	blocks := newBlockReader(ctx, image)
+	file := io.NewSectionReader(blocks, 0, image.Size)
+	kind := formatOf(file)
+	if kind == formatMP4 {
+		blocks.maxBlocks = maxIndexBlocks // The date follows the tables of all tracks.
+	}
+	date := readDate(file, kind)
+	return outcome{data: []byte(date), isProvisional: blocks.parsing > maxParsing}, blocks.err
 }
 
-// parseDate returns zero for an invalid date.
+// parseDate takes a clock's reading as in EXIF, or an instant as in RFC 3339. It returns zero for an invalid date.
 func parseDate(text string) time.Time {
+	if instant, err := time.Parse(time.RFC3339, text); err == nil {
+		return instant.Local()
+	}
 	taken, _ := time.ParseInLocation(exifLayout, text, time.Local)
 	return taken
 }
 
-// readDate returns the date in a file's EXIF data, or "".
-func readDate(file *io.SectionReader) (date string) {
+// readDate returns the date that a file states, or "".
+func readDate(file *io.SectionReader, kind format) string {
+	switch kind {
+	case formatJPEG:
+		return exifDate(file, imagemeta.JPEG)
+	case formatPNG:
+		return exifDate(file, imagemeta.PNG)
+	case formatWebP:
+		return exifDate(file, imagemeta.WebP)
+	case formatHEIF:
+		return exifDate(file, imagemeta.HEIF)
+	case formatRAF:
+		return exifDate(rafPicture(file).of(file), imagemeta.JPEG)
+	case formatTIFF:
+		return newTIFF(file).date()
+	case formatCR3:
+		return cr3Metadata(file, "CMT2").date()
+	case formatMP4:
+		return videoDate(file)
+	default:
+		return ""
+	}
+}
+
+// exifDate returns the date in a file's EXIF data, or "".
+func exifDate(file *io.SectionReader, kind imagemeta.ImageFormat) (date string) {
 	_, _ = imagemeta.Decode(imagemeta.Options{ // A file that cannot be parsed has no date.
-		R: file, ImageFormat: formatOf(file), Sources: imagemeta.EXIF,
+		R: file, ImageFormat: kind, Sources: imagemeta.EXIF,
 		ShouldHandleTag: func(tag imagemeta.TagInfo) bool { return tag.Tag == "DateTimeOriginal" },
 		HandleTag: func(tag imagemeta.TagInfo) error {
 			date, _ = tag.Value.(string)
@@ -78,27 +110,12 @@ func readDate(file *io.SectionReader) (date string) {
 	return date[:min(len(date), len(exifLayout))]
 }
 
-// formatOf ignores the file's name, because results are remembered by content.
-func formatOf(file io.ReaderAt) imagemeta.ImageFormat {
-	var start [8]byte
-	_, _ = file.ReadAt(start[:], 0) // The parser meets the same error.
-	switch {
-	case string(start[:4]) == "\x89PNG":
-		return imagemeta.PNG
-	case string(start[:4]) == "RIFF":
-		return imagemeta.WebP
-	case string(start[4:]) == "ftyp": // also AVIF
-		return imagemeta.HEIF
-	default:
-		return imagemeta.JPEG
-	}
-}
-
 // blockReader reads the parts of an image that a parser asks for. At any of the limits, the file seems to end.
 type blockReader struct {
-	ctx    context.Context
-	image  Image
-	blocks map[int64][]byte // by offset
+	ctx       context.Context
+	image     Image
+	blocks    map[int64][]byte // by offset
+	maxBlocks int
 	// err is that of image.Read. The parser does not tell it from a damaged file.
 	err error
 
@@ -107,13 +124,17 @@ type blockReader struct {
 	parsing  time.Duration
 }
 
+func newBlockReader(ctx context.Context, image Image) *blockReader {
+	return &blockReader{ctx: ctx, image: image, blocks: map[int64][]byte{}, maxBlocks: maxBlocks}
+}
+
 // ReadAt must be given a range within the file.
 func (r *blockReader) ReadAt(p []byte, offset int64) (n int, _ error) {
 	if r.reads > 0 {
 		r.parsing += time.Since(r.lastRead)
 	}
 	r.reads++
-	if r.reads > maxReads || r.parsing > maxParsing {
+	if r.reads > readsPerBlock*r.maxBlocks || r.parsing > maxParsing {
 		return 0, io.ErrUnexpectedEOF
 	}
 	defer func() { r.lastRead = time.Now() }()
@@ -134,7 +155,7 @@ func (r *blockReader) block(offset int64) ([]byte, error) {
 		return nil, r.err
 	}
 	if r.blocks[offset] == nil {
-		if len(r.blocks) == maxBlocks {
+		if len(r.blocks) == r.maxBlocks {
 			return nil, io.ErrUnexpectedEOF
 		}
 		r.blocks[offset], r.err = r.image.Read(r.ctx, offset, min(blockBytes, r.image.Size-offset))

@@ -67,7 +67,7 @@ func TestSlowParsingEndsButSlowFetchingDoesNot(t *testing.T) {
 			time.Sleep(10 * maxParsing)
 			return []byte{0}, nil
 		}}
-		file := &blockReader{ctx: t.Context(), image: distant, blocks: map[int64][]byte{}}
+		file := newBlockReader(t.Context(), distant)
 		for i, want := range []int{1, 1, 0} {
 			if n, err := file.ReadAt(make([]byte, 1), 0); n != want {
 				t.Errorf("read %d: got %d, %v", i, n, err)

@@ -1,4 +1,7 @@
-// Package thumbnail makes small previews of untrusted images, in bounded memory and time.
+// Package thumbnail makes small previews of untrusted photos and videos, in bounded memory and time.
+//
+// It runs vips for photos and ffmpeg for videos if they are installed and package sandbox can confine them. They return
+// plain pixels, so every result is encoded here. Without them, Go's decoders read the common formats.
 package thumbnail
 
 import (
@@ -37,11 +40,28 @@ const (
 // ErrTooLarge means that decoding an image could take too much memory or time.
 var ErrTooLarge = errors.New("the image is too large")
 
-// Make returns an upright JPEG preview of a JPEG, PNG, GIF, WebP or BMP image. It refuses an image
-// whose header shows that decoding could take too much memory, and a JPEG with too many scans.
+// Make returns an upright JPEG preview of a JPEG, PNG, GIF, WebP or BMP image, using only Go's decoders. It refuses
+// an image whose header shows that decoding could take too much memory, and a JPEG with too many scans.
 // It stops soon after ctx is done. The caller must limit the number of concurrent calls.
 func Make(ctx context.Context, data []byte, size Size) ([]byte, error) {
-	config, format, err := image.DecodeConfig(bytes.NewReader(data))
+	picture, err := decodeBuiltin(ctx, data, size)
+	if err != nil {
+		return nil, err
+	}
+	return encode(picture)
+}
+
+func encode(picture *image.RGBA) ([]byte, error) {
+	var out bytes.Buffer
+	if err := jpeg.Encode(&out, picture, &jpeg.Options{Quality: 80}); err != nil {
+		return nil, fmt.Errorf("encode the thumbnail: %w", err)
+	}
+	return out.Bytes(), nil
+}
+
+// decodeBuiltin returns the pixels for Make.
+func decodeBuiltin(ctx context.Context, data []byte, size Size) (*image.RGBA, error) {
+	config, name, err := image.DecodeConfig(bytes.NewReader(data))
 	if err != nil {
 		return nil, fmt.Errorf("read the image's header: %w", err)
 	}
@@ -52,31 +72,27 @@ func Make(ctx context.Context, data []byte, size Size) ([]byte, error) {
 		return nil, ErrTooLarge
 	}
 	header := scanJPEG(data)
-	if format == "jpeg" && config.ColorModel == color.YCbCrModel && mayBeRGB(data) {
+	if name == "jpeg" && config.ColorModel == color.YCbCrModel && mayBeRGB(data) {
 		config.ColorModel = color.RGBAModel
 	}
 	pixels := int64(config.Width) * int64(config.Height)
-	if pixels*bytesPerPixel(format, config.ColorModel, header) > budget() {
+	if pixels*bytesPerPixel(name, config.ColorModel, header) > budget() {
 		return nil, ErrTooLarge
 	}
 	// The other decoders make a fixed number of passes, and read only the first frame of an animation.
-	if format == "jpeg" && countScans(data) > header.maxScans() {
+	if name == "jpeg" && countScans(data) > header.maxScans() {
 		return nil, ErrTooLarge
 	}
 	full, _, err := image.Decode(interruptible{ctx, bytes.NewReader(data)})
 	if err != nil {
 		return nil, fmt.Errorf("decode the image: %w", err)
 	}
-	var out bytes.Buffer
-	if err := jpeg.Encode(&out, turnUpright(shrink(full, size), header.orientation), &jpeg.Options{Quality: 80}); err != nil {
-		return nil, fmt.Errorf("encode the thumbnail: %w", err)
-	}
-	return out.Bytes(), nil
+	return turnUpright(shrink(full, size), header.orientation), nil
 }
 
 // bytesPerPixel estimates the most that a decoder allocates, including its working copies.
-func bytesPerPixel(format string, model color.Model, header jpegHeader) int64 {
-	switch format {
+func bytesPerPixel(name string, model color.Model, header jpegHeader) int64 {
+	switch name {
 	case "jpeg":
 		if model == color.YCbCrModel && header.subsampled {
 			return 2

@@ -15,8 +15,8 @@ import (
 // as an identifier or in a string, need no entry.
 var foreignNames = slices.Concat(
 	// Products, protocols and units.
-	strings.Fields("macOS OpenRC OpenWrt PowerShell JavaScript CockroachDB MinIO"),
-	strings.Fields("exFAT FastCDC MessagePack WebRTC gRPC YCbCr TiB"),
+	strings.Fields("macOS OpenRC OpenWrt PowerShell JavaScript CockroachDB MinIO iPhone"),
+	strings.Fields("exFAT FastCDC MessagePack WebRTC gRPC YCbCr sRGB QuickTime WebM TiB"),
 	// Settings of systemd and Nextcloud, and a function of JavaScript.
 	strings.Fields("ProtectSystem PrivateTmp uploadConflictFiles encodeURIComponent"),
 	// Patterns in which a letter stands for any name or digit.

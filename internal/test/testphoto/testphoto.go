@@ -6,18 +6,38 @@ import (
 	"image"
 	"image/color"
 	"image/jpeg"
+	"math/rand/v2"
 	"slices"
 	"time"
 )
 
 // JPEG returns a gradient without a date.
-func JPEG(width, height int) []byte {
+func JPEG(width, height int) []byte { return encode(gradient(width, height)) }
+
+// Grainy returns a gradient with enough noise to be as large as a camera's photo.
+func Grainy(width, height int) []byte {
+	picture := gradient(width, height)
+	random := rand.New(rand.NewPCG(1, 1))
+	for pixel := range slices.Chunk(picture.Pix, 4) {
+		noise := uint8(random.UintN(48))
+		for i := range 3 {
+			pixel[i] = pixel[i]/4*3 + noise
+		}
+	}
+	return encode(picture)
+}
+
+func gradient(width, height int) *image.RGBA {
 	picture := image.NewRGBA(image.Rect(0, 0, width, height))
 	for y := range height {
 		for x := range width {
 			picture.SetRGBA(x, y, color.RGBA{R: uint8(255 * x / width), G: uint8(255 * y / height), B: 160, A: 255})
 		}
 	}
+	return picture
+}
+
+func encode(picture image.Image) []byte {
 	var out bytes.Buffer
 	if err := jpeg.Encode(&out, picture, nil); err != nil {
 		panic(err) // The size is invalid.
