@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/status/doctor"
 	"github.com/lockstep-sync/lockstep/daemon/status/space"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 	"github.com/lockstep-sync/lockstep/internal/version"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -64,6 +65,7 @@ func (d *Diagnostics) Doctor(ctx context.Context, _ api.DoctorRequest) (api.Doct
 		f.Folders = append(f.Folders, fact)
 	}
 	slices.SortFunc(f.Folders, func(a, b doctor.Folder) int { return strings.Compare(a.Name, b.Name) })
+	f.Decoders = thumbnail.CheckDecoders(ctx)
 	f.Pause = d.Folders.MachinePause()
 	f.Members = d.memberFacts(ctx)
 	d.Process.Mapper.Refresh(ctx)

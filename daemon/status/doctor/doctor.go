@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/network/proxy"
+	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -30,6 +31,7 @@ type Facts struct {
 	// Suspensions describes the devices and shares that wait to be resumed.
 	Suspensions []*reason.Reason
 
+	Decoders  thumbnail.Decoders
 	Autostart api.Autostart
 	Pause     api.Pause // that of the whole machine
 }
@@ -172,6 +174,7 @@ var checks = []check{
 	{name: "disk", daemon: true, run: checkDisk},
 	{name: "filesystem", daemon: true, run: checkFilesystem},
 	{name: "names", daemon: true, run: checkNames},
+	{name: "previews", daemon: true, run: checkPreviews},
 	{name: api.CheckProxy, run: checkProxy},
 	{name: "address", run: checkAddress},
 	{name: "relay", run: checkRelay},

@@ -10,6 +10,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/proxy"
+	"github.com/lockstep-sync/lockstep/internal/sandbox"
+	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -117,6 +119,14 @@ func TestFindings(t *testing.T) {
 		{"files", "few for all ways in", func(f *Facts) { f.Limits.Files.Hard = 4096 }, problem, "", "5632"},
 		{"files", "only site", func(f *Facts) { f.Limits.Files.Hard, f.Node.Public.Listen = 2048, "" }, problem, "", "4096"},
 		{"files", "used up", func(f *Facts) { f.Limits.Files.Open = 4000 }, problem, "", "ulimit -n 16384"},
+		{"previews", "no vips", func(f *Facts) { f.Decoders.Vips = thumbnail.ErrNotInstalled }, note, "vips", "HEIC, AVIF"},
+		{"previews", "no plugin", func(f *Facts) { f.Decoders.HEIC = sandbox.ExitError{Code: 1} }, note, "vips", "libheif"},
+		{"previews", "a snap", func(f *Facts) { f.Decoders.FFmpeg = sandbox.ExitError{Code: 1} }, note, "ffmpeg", "does not run"},
+		{"previews", "no Landlock", func(f *Facts) { f.Decoders.Sandbox = sandbox.ErrUnavailable }, note, "", "Landlock"},
+		{"previews", "laptop", func(f *Facts) {
+			f.Node.Public = nil
+			f.Decoders.FFmpeg = thumbnail.ErrNotInstalled
+		}, api.LevelOK, "ffmpeg", "videos have no picture"},
 		{"inotify", "not Linux", func(f *Facts) { f.OS = "darwin" }, skipped, "", "not applicable on darwin"},
 		{"inotify", "not reported", func(f *Facts) { f.Limits.Inotify = nil }, skipped, "", "not report"},
 		{"inotify", "too few watches", func(f *Facts) { f.Folders[0].Dirs = 700_000 }, problem, "",

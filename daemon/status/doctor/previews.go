@@ -1,0 +1,53 @@
+package doctor
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/thumbnail"
+)
+
+const (
+	withoutVips   = "HEIC, AVIF and very large photos have no preview, and other previews take longer"
+	withoutFFmpeg = "videos have no picture"
+)
+
+// checkPreviews never finds a problem, because syncing needs no previews. Its findings are notes only on a machine that
+// shows photos to others.
+func checkPreviews(f Facts) []api.Finding {
+	found := missingDecoders(f.Decoders)
+	servesOthers := f.Node.Public != nil || slices.Contains(f.Node.Servers, f.Node.Name)
+	if !servesOthers {
+		for i := range found {
+			found[i].Level = api.LevelOK
+		}
+	}
+	return orDefault(found, ok("vips and ffmpeg make previews of photos and videos, in a sandbox"))
+}
+
+func missingDecoders(d thumbnail.Decoders) (found []api.Finding) {
+	if d.Sandbox != nil {
+		unconfined := note("vips and ffmpeg are not used (%v), so %s; %s", d.Sandbox, withoutVips, withoutFFmpeg)
+		return []api.Finding{withFix(unconfined, "for those previews, use a server with Linux 5.13 or later and Landlock enabled")}
+	}
+	if d.Vips != nil {
+		found = append(found, unusable("vips", d.Vips, withoutVips, "libvips-tools (vips-tools on Fedora)"))
+	}
+	if d.HEIC != nil {
+		found = append(found, about("vips", withFix(note("vips cannot read HEIC, so most photos from iPhones have no preview"),
+			"install the package libheif-plugin-libde265 (vips-heif and libheif-freeworld on Fedora)")))
+	}
+	if d.FFmpeg != nil {
+		found = append(found, unusable("ffmpeg", d.FFmpeg, withoutFFmpeg, "ffmpeg"))
+	}
+	return found
+}
+
+func unusable(program string, cause error, cost, packageName string) api.Finding {
+	if errors.Is(cause, thumbnail.ErrNotInstalled) {
+		return about(program, withFix(note("%s is not installed, so %s", program, cost), "install the package %s", packageName))
+	}
+	return about(program, withFix(note("%s does not run in the sandbox (%v), so %s", program, cause, cost),
+		"use your system's own package %s, and not a script, a snap or a copy in another place", packageName))
+}
