@@ -11,6 +11,8 @@ COPY . .
 RUN CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags "-s -w" -o /lockstep ./cli/lockstep
 
 FROM debian:13-slim
+RUN apt-get update && apt-get install -y --no-install-recommends libvips-tools libheif-plugin-libde265 ffmpeg \
+    && rm -rf /var/lib/apt/lists/*
 COPY --from=build /lockstep /usr/bin/lockstep
 COPY LICENSE /usr/share/doc/lockstep/copyright
 COPY daemon/web/ui/static/third_party/*.txt /usr/share/doc/lockstep/

@@ -10,8 +10,12 @@ description: |-
   File synchronization with versioned history
   Lockstep syncs folders between your machines and keeps their history.
   It needs no account or third-party server.
-recommends:
-  - fuse3 # for `lockstep mount`
+# fuse3 is for `lockstep mount`. The others make previews of photos and videos.
+overrides:
+  deb:
+    recommends: [fuse3, libvips-tools, ffmpeg]
+  rpm:
+    recommends: [fuse3, vips-tools, vips-heif, /usr/bin/ffmpeg] # Several packages provide that file.
 rpm:
   buildhost: localhost
 

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/sandbox"
+	"github.com/lockstep-sync/lockstep/internal/test/testphoto"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
@@ -35,6 +37,31 @@ func TestRelayUnderSystemd(t *testing.T) {
 		mustRun(t, "cp", binary, filepath.Join(in, "lockstep"))
 		mustRun(t, "cp", "../../../packaging/systemd/lockstep-relay.service", in)
 	})
+}
+
+// TestPreviewsUnderSystemd checks that the restrictions of the packaged unit let the sandbox and the decoders work.
+func TestPreviewsUnderSystemd(t *testing.T) {
+	testutil.SkipUnlessLong(t)
+	if err := sandbox.Available(); err != nil {
+		t.Skip(err)
+	}
+	runUnderSystemd(t, "previews.sh", func(in string) {
+		mustRun(t, "cp", binary, filepath.Join(in, "lockstep"))
+		mustRun(t, "cp", "../../../packaging/systemd/lockstep@.service", "testdata/photos/plain.heic", in)
+		path := filepath.Join(in, "long.mp4")
+		mustRun(t, "ffmpeg", "-f", "lavfi", "-i", "testsrc=s=1920x1080:d=0.2", path)
+		film, err := os.ReadFile(path)
+		must(t, err)
+		const padding = 2 << 30
+		start, index := testphoto.Lengthen(film, padding)
+		long, err := os.Create(path)
+		must(t, err)
+		_, err = long.Write(start)
+		must(t, err)
+		_, err = long.WriteAt(index, int64(len(start))+padding)
+		must(t, err)
+		must(t, long.Close())
+	}, "vips", "ffmpeg", "curl")
 }
 
 // TestPackages builds two versions of this machine's packages. It installs, uses, upgrades and
