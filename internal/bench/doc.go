@@ -49,6 +49,7 @@
 //	W22b the memory of a relay with 1,000 idle nodes, which run only its client
 //	W23  searches and sorted listings of 100,000 files through the web API, each after a restart
 //	W24  the dates and thumbnails of 5,000 photos of 2 megapixels, before and after a restart, and their purge
+//	W24b the CPU time of a thumbnail of 12 megapixels, with the daemon's children, over that of vipsthumbnail, which it needs
 //	W25  edits and 500 small files with 25 ms added to each flush, beside Syncthing; needs strace
 //	W26  the same, and a 128 MiB file, at 20 Mbit/s and 600 ms instead
 //	W27  the requests of a sync by nextcloudcmd, with nothing to do and after one edit, with 1,000 and 100,000 files

@@ -91,7 +91,7 @@ func scenarios() []scenario {
 		relayScenario(),
 		idleRelayScenario(),
 		webScenario(),
-		photosScenario(),
+		photosScenario(), thumbnailScenario(),
 		slowDiskScenario(),
 		distantLinkScenario(),
 		appRequestsScenario(),
