@@ -77,7 +77,7 @@ func (r *Reader) PrepareThumbnail(ctx context.Context, f id.Folder, file entry.V
 		return ondemand.ErrUnavailable
 	}
 	_, err = r.photos.Get(ctx, image, thumbnail.Small)
-	if errors.Is(err, thumbnail.ErrNone) && r.photos.Has(image, thumbnail.Small) { // The refusal is final.
+	if errors.Is(err, thumbnail.ErrNone) && !errors.Is(err, thumbnail.ErrTryLater) {
 		return nil
 	}
 	return err

@@ -7,8 +7,9 @@
 // The thumbnails of a library take hours to make, and one film would push them all out. So the cache has a second shelf
 // for *lasting* objects. They do not count towards its size, and are the last to go when the disk is short of space.
 //
-// Each object is a file, FOLDER.PURGES/ID or ID.lasting, whose modification time is about when it was last used. Files are
-// not synced. They are verified whenever they are read, so a crash costs at most another download.
+// Each object is a file, FOLDER.PURGES/ID, whose modification time is about when it was last used. The name of a lasting
+// one has a suffix. Files are not synced. They are verified whenever they are read, so a crash costs at most another
+// download.
 package readcache
 
 import (
