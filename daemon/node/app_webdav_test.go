@@ -424,10 +424,15 @@ func TestSuspendedMountStaysListed(t *testing.T) {
 	f := newAppFixture(t)
 	app := f.addApp("samira", "pc")
 	app.want(201, "PUT", "note", "x")
-	before := app.want(207, "PROPFIND", "", "", "Depth: 1").body
+	// The ETag of a directory covers the person's right, so only those of files must stay the same.
+	directoryETag := regexp.MustCompile(`(</D:getlastmodified>)<D:getetag>[^<]*</D:getetag>`)
+	list := func() string {
+		return directoryETag.ReplaceAllString(app.want(207, "PROPFIND", "", "", "Depth: 1").body, "$1")
+	}
+	before := list()
 	f.setPerson(api.PersonSetRequest{Folders: []api.DeviceFolder{{Name: "docs"}}})
 	f.suspendThrough(api.PersonSetRequest{Folders: []api.DeviceFolder{{Name: "docs", Write: true}}})
-	if after := app.want(207, "PROPFIND", "", "", "Depth: 1").body; after != before {
+	if after := list(); after != before {
 		t.Errorf("the listing has changed from %s to %s", before, after)
 	}
 	app.want(503, "PROPFIND", "docs", "", "Depth: 1")

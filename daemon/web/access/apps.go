@@ -39,7 +39,7 @@ func (n *Namespace) Version(p id.Path, dir api.DriveEntry) (version id.Digest, o
 	}
 	if p == "" {
 		for _, mount := range n.mounts {
-			ofMount, err := mount.versionOf(n.describeMount(mount.share))
+			ofMount, err := mount.versionOf(describeMount(mount.share))
 			if err != nil {
 				return id.Digest{}, false, err
 			}
@@ -85,7 +85,7 @@ func (n *Namespace) TotalSize(root api.DriveEntry) (int64, error) {
 		return 0, err
 	}
 	for _, mount := range n.mounts {
-		size, err := n.Size(id.Path(mount.share.Mount), n.describeMount(mount.share))
+		size, err := n.Size(id.Path(mount.share.Mount), describeMount(mount.share))
 		if err != nil {
 			return 0, err
 		}

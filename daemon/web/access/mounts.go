@@ -29,10 +29,9 @@ var (
 	errRenamesTooFast = &publicError{http.StatusTooManyRequests, "You have renamed many folders. Try again later."}
 )
 
-// describeMount reads nothing, so it also works for a folder that is suspended. The time is that of the root,
-// because a change of rights can replace the mount's share.
-func (n *Namespace) describeMount(share meta.Share) api.DriveEntry {
-	return api.DriveEntry{Name: api.RawPath(share.Mount), Kind: api.DriveDirectory, Mode: rootMode, ModTime: n.root.share.Created}
+// describeMount reads nothing, so it also works for a folder that is suspended.
+func describeMount(share meta.Share) api.DriveEntry {
+	return api.DriveEntry{Name: api.RawPath(share.Mount), Kind: api.DriveDirectory, Mode: rootMode, ModTime: share.Created}
 }
 
 // isReserved reports whether a location is at the top of a person's own folder, and has the name of one of their

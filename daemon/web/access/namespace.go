@@ -190,7 +190,7 @@ func (n *Namespace) Stat(ctx context.Context, p id.Path) (api.DriveEntry, error)
 		return api.DriveEntry{}, err
 	}
 	if at.isMount() {
-		return n.describeMount(at.access.share), nil
+		return describeMount(at.access.share), nil
 	}
 	return at.access.Stat(ctx, at.path)
 }
@@ -223,7 +223,7 @@ func (n *Namespace) List(ctx context.Context, p id.Path, fn func(api.DriveEntry)
 		return err
 	}
 	for _, mount := range n.mounts {
-		if err := fn(n.describeMount(mount.share)); err != nil {
+		if err := fn(describeMount(mount.share)); err != nil {
 			return err
 		}
 	}
