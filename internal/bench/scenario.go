@@ -96,6 +96,8 @@ func scenarios() []scenario {
 		distantLinkScenario(),
 		appRequestsScenario(),
 		appUploadScenario(),
+		galleryScenario(),
+		thumbnailLoadScenario(),
 	}
 }
 
