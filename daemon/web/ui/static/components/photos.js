@@ -67,6 +67,29 @@ export function Thumbnail({ version }) {
 }
 
 /**
+ * photoOf describes a photo or a video to the viewer.
+ * @param {object} file
+ * @param {string} file.folder
+ * @param {string} file.path percent-encoded
+ * @param {number} file.size
+ * @param {number | null} [file.rev] The default is the current version.
+ * @param {string} [file.taken] what the camera's clock showed, like "2026-05-01T14:03:00"
+ * @returns {Photo}
+ */
+export function photoOf({ folder, path, size, rev, taken }) {
+  const version = versionAt(folder, path, rev);
+  return {
+    name: display(baseName(path)),
+    size,
+    taken: async () => taken,
+    page: folderURL(folder, "view", path, { rev }),
+    url: async (signal) => (await call("link", version, signal)).url,
+    thumbnail: (signal) => loadThumbnail(version, signal),
+    download: () => download(version),
+  };
+}
+
+/**
  * @typedef {object} ViewerProps
  * @property {string} folder
  * @property {Request} request
@@ -133,17 +156,10 @@ class ListingAlbum {
    * @returns {Photo}
    */
   #photoOf(entry) {
-    const path = pathOf(entry);
-    const version = versionAt(this.#folder, path, this.#rev);
     const isPast = this.#request.rev?.kind !== "head";
-    return {
-      name: display(baseName(path)),
-      size: entry.size,
-      page: folderURL(this.#folder, "view", path, { rev: isPast ? this.#rev : null }),
-      url: async (signal) => (await call("link", version, signal)).url,
-      thumbnail: (signal) => loadThumbnail(version, signal),
-      download: () => download(version),
-    };
+    const path = pathOf(entry);
+    const photo = photoOf({ folder: this.#folder, path, size: entry.size, rev: this.#rev });
+    return isPast ? photo : { ...photo, page: folderURL(this.#folder, "view", path) };
   }
 }
 

@@ -12,6 +12,7 @@ import { heicImage, isHEIC } from "./heic.js";
  * @typedef {object} Photo
  * @property {string} name
  * @property {number} size
+ * @property {(signal: AbortSignal) => Promise<string | undefined>} [taken] like "2026-05-01T14:03:00"
  * @property {string} page the address of the file's own page
  * @property {(signal: AbortSignal) => Promise<string>} url
  * @property {(signal: AbortSignal) => Promise<string>} thumbnail a source to show while the photo loads
