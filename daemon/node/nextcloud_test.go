@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"encoding/xml"
 	"fmt"
+	"image/jpeg"
 	"net/http"
 	"net/url"
 	"path"
@@ -141,7 +142,7 @@ func TestAndroidSignsInWithTheQRCode(t *testing.T) {
 func TestAndroidUploadsPhotosAndShowsThem(t *testing.T) {
 	f := newAppFixture(t)
 	app := f.addApp("samira", "phone")
-	photo := string(testphoto.JPEG(64, 48))
+	photo := string(testphoto.JPEG(800, 600))
 	app.ask(404, "HEAD", filesRoot+"Camera/2027/", "")
 	app.ask(409, "MKCOL", filesRoot+"Camera/2027/", "")
 	app.ask(201, "MKCOL", filesRoot+"Camera/", "")
@@ -177,7 +178,19 @@ func TestAndroidUploadsPhotosAndShowsThem(t *testing.T) {
 		}
 		other.ask(404, "GET", target, "")
 	}
-	app.ask(404, "GET", "/index.php/core/preview?x=1080&y=2340&fileId="+file["fileid"], "")
+	for size, want := range map[string]int{"x=512&y=512": 400, "x=1080&y=2340": 800} {
+		got := app.ask(200, "GET", "/index.php/core/preview?"+size+"&fileId="+file["fileid"], "")
+		if config, err := jpeg.DecodeConfig(strings.NewReader(got.body)); config.Width != want {
+			t.Errorf("the preview for %s is %d pixels wide, want %d; error %v", size, config.Width, want, err)
+		}
+	}
+	for name, want := range map[string]string{"c.HEIC": "true", "d.mov": "true", "e.nef": "true", "f.txt": "false"} {
+		app.ask(201, "PUT", filesRoot+"Camera/"+name, "damaged")
+		if got := app.properties(filesRoot + "Camera/")[name]["has-preview"]; got != want {
+			t.Errorf("has-preview of %s is %q, want %q", name, got, want)
+		}
+		app.ask(404, "GET", "/index.php/core/preview.png?file=/Camera/"+name, "")
+	}
 	app.ask(204, "DELETE", filesRoot+"Camera", "")
 	app.ask(404, "GET", byNumber, "")
 }

@@ -215,13 +215,14 @@ func (s *sight) pathOfNumber(number int64) id.Path {
 	return ""
 }
 
-// Thumbnail returns a small JPEG of the photo at p. It is nil if none can be made of that file.
-func (n *Namespace) Thumbnail(ctx context.Context, p id.Path) ([]byte, error) {
+// Thumbnail returns a JPEG of the photo or video at p, which is its api.PhotoThumbnail or api.PhotoPreview. It is nil
+// if none can be made of that file.
+func (n *Namespace) Thumbnail(ctx context.Context, p id.Path, want api.PhotoPart) ([]byte, error) {
 	at, err := n.resolveVisible(p)
 	if err != nil {
 		return nil, err
 	}
-	photo, _, err := at.access.Photo(ctx, at.path, api.PhotoThumbnail)
+	photo, _, err := at.access.Photo(ctx, at.path, want)
 	return photo.Thumbnail, err
 }
 

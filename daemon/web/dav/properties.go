@@ -129,7 +129,7 @@ func (c *call) appProperty(name xml.Name, path id.Path, e api.DriveEntry) (strin
 	case "oc:privatelink":
 		return escape(c.pageOf(path, e)), nil
 	case "nc:has-preview":
-		return strconv.FormatBool(e.Kind == api.DriveFile && thumbnail.ImageType(path.Base()) != ""), nil
+		return strconv.FormatBool(e.Kind == api.DriveFile && thumbnail.IsMedia(path.Base())), nil
 	}
 	return "", errNoProperty
 }

@@ -4,14 +4,15 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 )
 
-// maxPreview is the largest width or height, in pixels, for which a thumbnail is sharp enough. An app that gets no
-// larger preview shows the photo itself.
-const maxPreview = 512
+// maxThumbnail is the largest width or height, in pixels, for which a thumbnail is sharp enough. An app that asks for
+// more gets the preview that fills a screen.
+const maxThumbnail = 512
 
 // preview answers a request that names its file by a path, by oc:fileid, or by oc:id.
 func preview(w http.ResponseWriter, r *http.Request, files *access.Namespace) {
@@ -39,14 +40,18 @@ func previewByPath(w http.ResponseWriter, r *http.Request, files *access.Namespa
 }
 
 func sendPreview(w http.ResponseWriter, r *http.Request, files *access.Namespace, path id.Path, x, y string) {
-	// A size that is missing counts as small.
-	width, _ := strconv.Atoi(x)
-	height, _ := strconv.Atoi(y)
-	if thumbnail.ImageType(path.Base()) == "" || max(width, height) > maxPreview {
+	if !thumbnail.IsMedia(path.Base()) {
 		http.NotFound(w, r)
 		return
 	}
-	jpeg, err := files.Thumbnail(r.Context(), path)
+	// A size that is missing counts as small.
+	width, _ := strconv.Atoi(x)
+	height, _ := strconv.Atoi(y)
+	want := api.PhotoThumbnail
+	if max(width, height) > maxThumbnail {
+		want = api.PhotoPreview
+	}
+	jpeg, err := files.Thumbnail(r.Context(), path, want)
 	if err = files.Explain(err); err != nil {
 		http.Error(w, access.PublicText(err), access.HTTPStatus(err))
 		return
