@@ -81,6 +81,7 @@ var ownFolderProbes = []probe{
 	apiProbe("photos/list", anyPerson, `{}`),
 	apiProbe("log", onlyOwner, `{"target": {"folder": "$folder"}}`),
 	apiProbe("show", onlyOwner, `{"target": {"folder": "$folder"}, "rev": {"kind": "number", "number": 2}}`),
+	apiProbe("taken", onlyOwner, `{"target": {"folder": "$folder", "rel": "dir/photo.jpg"}}`),
 	apiProbe("thumbnail", onlyOwner, `{"target": {"folder": "$folder", "rel": "dir/photo.jpg"}}`),
 	apiProbe("compare", onlyOwner, `{"new": {"target": {"folder": "$folder", "rel": "dir/text"}}}`),
 	apiProbe("link", onlyOwner, contentRequest),

@@ -483,7 +483,7 @@ components:
           type: boolean
           x-omitempty: true
         images:
-          description: For each item, its offset among the images, or -1.
+          description: For each item, its offset among the photos and videos, or -1.
           items:
             format: int64
             type: integer
@@ -6716,6 +6716,14 @@ components:
           type: string
           x-omitempty: true
       type: object
+    TakenResponse:
+      additionalProperties: false
+      properties:
+        taken:
+          description: What the camera's clock showed, such as 2026-05-01T14:03:00. It is missing if the file does not say.
+          type: string
+          x-omitempty: true
+      type: object
     Target:
       additionalProperties: false
       properties:
@@ -9581,6 +9589,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: List tags
+  /api/v1/taken:
+    post:
+      operationId: taken
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FileVersion"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/TakenResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Get the date on which a photo or video was taken
   /api/v1/thumbnail:
     post:
       operationId: thumbnail

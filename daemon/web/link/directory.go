@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
 	"github.com/lockstep-sync/lockstep/internal/archive"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 )
 
 const (
@@ -41,6 +42,7 @@ type item struct {
 	Name, URL string
 	Size      int64
 	Modified  time.Time
+	IsVideo   bool
 }
 
 func (p *directoryPage) add(entry api.DriveEntry) {
@@ -49,7 +51,8 @@ func (p *directoryPage) add(entry api.DriveEntry) {
 	switch {
 	case entry.Kind == api.DriveDirectory:
 		p.Directories = append(p.Directories, shown)
-	case isPhoto(entry):
+	case isMedia(entry):
+		shown.IsVideo = thumbnail.IsVideo(name)
 		p.Images = append(p.Images, shown)
 	default:
 		p.Files = append(p.Files, shown)

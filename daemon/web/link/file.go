@@ -26,8 +26,9 @@ const (
 		`<rect x="26" y="27" width="20" height="18" rx="2"/><path d="m26 41 6-6 10 10"/></svg>`
 )
 
-// playableTypes lists the audio and video formats that browsers can play.
-var playableTypes = map[string]string{
+// otherTypes lists the formats besides those of thumbnail.ImageType that some browsers can show or play.
+var otherTypes = map[string]string{
+	".heic": "image/heic", ".heif": "image/heif", ".hif": "image/heif",
 	".mp3": "audio/mpeg", ".m4a": "audio/mp4", ".aac": "audio/aac", ".flac": "audio/flac", ".wav": "audio/wav",
 	".ogg": "audio/ogg", ".oga": "audio/ogg", ".opus": "audio/ogg",
 	".mp4": "video/mp4", ".m4v": "video/mp4", ".mov": "video/mp4", ".webm": "video/webm", ".ogv": "video/ogg",
@@ -38,7 +39,7 @@ func MediaType(name string) string {
 	if image := thumbnail.ImageType(name); image != "" {
 		return image
 	}
-	return playableTypes[strings.ToLower(path.Ext(name))]
+	return otherTypes[strings.ToLower(path.Ext(name))]
 }
 
 func (v *visit) serveFile(ctx context.Context, entry api.DriveEntry) error {
@@ -50,6 +51,10 @@ func (v *visit) serveFile(ctx context.Context, entry api.DriveEntry) error {
 		return v.sendFile(ctx, MediaType(v.name()))
 	case query.Has("thumbnail"):
 		return v.sendThumbnail(ctx)
+	case query.Has("preview"):
+		return v.sendPreview(ctx)
+	case query.Has("taken"):
+		return v.sendTaken(ctx)
 	default:
 		v.showFile(ctx, entry)
 		return nil
@@ -58,36 +63,45 @@ func (v *visit) serveFile(ctx context.Context, entry api.DriveEntry) error {
 
 // scriptedPreviews lists the formats that are never sent with their own type. The app's preview/link.js shows them.
 var scriptedPreviews = map[string]string{
-	".pdf": "pdf", ".md": "markdown", ".markdown": "markdown", ".svg": "svg", ".heic": "image", ".heif": "image",
+	".pdf": "pdf", ".md": "markdown", ".markdown": "markdown", ".svg": "svg",
 }
 
 type filePage struct {
 	frame
 	Size     int64
 	Modified time.Time
-	// Preview is image, audio, video, text or empty.
+	// Preview is image, audio, video, text or empty. For a photo of which a smaller picture is shown, it is reduced.
 	Preview string
 	Text    string
 	// Shortened is true if Text is only the start of the file.
 	Shortened bool
-	// Scripted is one of scriptedPreviews, which takes the place of the text, or empty.
+	// Scripted is image or one of scriptedPreviews, which takes the place of the text. It may be empty.
 	Scripted string
 }
 
 func (v *visit) showFile(ctx context.Context, entry api.DriveEntry) {
 	page := filePage{frame: v.frame(), Size: entry.Size, Modified: entry.ModTime}
+	if thumbnail.IsPhoto(v.name()) {
+		v.choosePicture(ctx, &page)
+	} else {
+		v.choosePreview(ctx, &page)
+	}
+	writePage(v.w, http.StatusOK, "file", page)
+}
+
+// choosePreview decides what the page of a file that is no photo shows.
+func (v *visit) choosePreview(ctx context.Context, page *filePage) {
 	page.Preview, _, _ = strings.Cut(MediaType(v.name()), "/")
 	if page.Preview == "" {
 		if text, ok := v.readText(ctx); ok {
 			page.Preview = "text"
 			page.Text = text
-			page.Shortened = entry.Size > maxTextPreview
+			page.Shortened = page.Size > maxTextPreview
 		}
 	}
-	if entry.Size > 0 {
+	if page.Size > 0 {
 		page.Scripted = scriptedPreviews[strings.ToLower(path.Ext(v.name()))]
 	}
-	writePage(v.w, http.StatusOK, "file", page)
 }
 
 // readText returns the start of the file, if it can be read and is text.

@@ -39,7 +39,7 @@ type browseResponse struct {
 	More         bool            `json:"more"`
 	Costly       bool            `json:"costly" doc:"Whether a large listing had to be read whole. Ask for its other pages at the same revision, or it is read again."`
 	Total        int             `json:"total" doc:"The number of entries on all pages."`
-	Images       []int           `json:"images" nullable:"false" doc:"For each item, its offset among the images, or -1."`
+	Images       []int           `json:"images" nullable:"false" doc:"For each item, its offset among the photos and videos, or -1."`
 	TotalImages  int             `json:"total_images"`
 	DatesMissing bool            `json:"dates_missing,omitempty" doc:"Whether the dates on which some photos were taken could not be read yet. Asking again continues."`
 	TooManyFound bool            `json:"too_many_found" doc:"Whether there are too many entries to sort, so that only the first by path were considered."`

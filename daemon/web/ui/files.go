@@ -26,6 +26,7 @@ func newFilesAPI(entry door) filesAPI {
 func (h filesAPI) register(web huma.API) {
 	post(web, "browse", "List one page of a directory, sorted by name, size, time or date taken", h.browse)
 	post(web, "thumbnail", "Get a thumbnail or a screen-sized preview of a photo or video", h.thumbnail)
+	post(web, "taken", "Get the date on which a photo or video was taken", h.taken)
 	post(web, "compare", "Compare two versions line by line", h.compare)
 	post(web, "change", "Create a directory, rename or remove a path, or save a text", h.change, withSavedText)
 	post(web, "qr", "Draw a text as a QR code", drawQR)

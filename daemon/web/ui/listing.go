@@ -148,7 +148,7 @@ func readListing(ctx context.Context, r api.ListRequest, first api.ListPage) (*l
 			shared[key] = rest
 			size += restBytes + len(e.PathB64) + 2*len(e.Target) + 2*len(e.Xattrs)
 		}
-		hasImageName := thumbnail.IsPhoto(e.Path)
+		hasImageName := thumbnail.IsMedia(e.Path)
 		listed := &listedEntry{
 			Path: e.Path, Content: e.Content, Size: e.Size, MTime: e.MTime, rest: rest,
 			key:   naturalKey(strings.TrimPrefix(e.Path, first.Path)),

@@ -37,6 +37,22 @@ func (h filesAPI) thumbnail(ctx context.Context, r thumbnailRequest) (thumbnailR
 	return thumbnailResponse{photo.Thumbnail}, err
 }
 
+type takenResponse struct {
+	Taken string `json:"taken,omitempty" doc:"What the camera's clock showed, such as 2026-05-01T14:03:00. It is missing if the file does not say."`
+}
+
+func (h filesAPI) taken(ctx context.Context, v fileVersion) (takenResponse, error) {
+	file, err := h.open(ctx, v)
+	if err != nil {
+		return takenResponse{}, err
+	}
+	photo, err := h.photo(ctx, file, api.PhotoTaken)
+	if err != nil || photo.Taken.IsZero() {
+		return takenResponse{}, err
+	}
+	return takenResponse{photo.Taken.Format(api.TakenLayout)}, nil
+}
+
 func (h filesAPI) photo(ctx context.Context, file openFile, want api.PhotoPart) (api.DrivePhoto, error) {
 	if !file.isOnDrive() {
 		return api.DrivePhoto{Refusal: thumbnail.ErrNone.Error()}, nil
