@@ -21,6 +21,7 @@ import { Thumbnail, Viewer } from "../components/photos.js";
 import { RollbackDialog } from "../components/restore.js";
 import { DropTarget, UploadButton } from "../components/upload.js";
 import { download } from "../lib/api.js";
+import { Arrangements } from "../lib/arrangements.js";
 import { revisionName } from "../lib/format.js";
 import { useListing } from "../lib/listing.js";
 import { pathOf, revision, target, versionAt } from "../lib/path.js";
@@ -43,16 +44,37 @@ const orders = {
   size: "Smallest first",
 };
 
+const arrangements = new Arrangements(localStorage, `lockstep-arrangements:${location.pathname}`);
+
+/**
+ * useArrangement returns the view and the order in the address, or else those that were last chosen for the directory.
+ * @param {PageProps} props
+ */
+function useArrangement({ folder, path, query }) {
+  const directory = `${folder.name}/${path}`;
+  const [chosen, setChosen] = useState(() => arrangements.get(directory));
+  const { view = chosen.view, sort = chosen.sort, ...otherQuery } = query;
+  /** @param {import("../lib/arrangements.js").Arrangement} changes */
+  function arrange(changes) {
+    const next = { view, sort, ...changes };
+    arrangements.set(directory, next);
+    setChosen(next);
+    if (query.view || query.sort) navigate(folderURL(folder.name, "files", path, otherQuery));
+  }
+  return { view, sort, otherQuery, arrange };
+}
+
 /**
  * useDirectory holds the state that the parts of the page share.
  * @param {PageProps} props
  */
 function useDirectory({ folder, path, query }) {
   const [search, searchBox] = useSearch();
+  const { view, sort, otherQuery, arrange } = useArrangement({ folder, path, query });
   const change = useChange();
   const wanted = query.time ? { kind: "time", time: query.time, text: query.time } : revision(query.rev);
   const isPast = wanted.kind !== "head";
-  const order = Object.keys(orders).find((key) => key === query.sort) ?? "";
+  const order = Object.keys(orders).find((key) => key === sort) ?? "";
   const request = {
     target: target(folder.name, path),
     rev: wanted,
@@ -67,7 +89,9 @@ function useDirectory({ folder, path, query }) {
   return {
     folder,
     path,
-    query,
+    /** Links to other directories keep this query. Each has its own view and order. */
+    query: otherQuery,
+    arrange,
     request,
     order,
     searchBox,
@@ -76,7 +100,7 @@ function useDirectory({ folder, path, query }) {
     isPast,
     /** The revision of a past listing, which is 0 until it is known. */
     rev: isPast ? (pages.data?.revision ?? 0) : undefined,
-    view: query.view ?? (pages.data?.mostlyPhotos ? "grid" : "list"),
+    view: view ?? (pages.data?.mostlyPhotos ? "grid" : "list"),
     selection: useSelection(JSON.stringify(wanted)),
     notHere: admin.value?.useNotHere(folder.name, currentPaths) ?? new Set(),
     /** @param {import("../lib/router.js").NewQuery} changes */
@@ -137,7 +161,7 @@ function Toolbar(directory) {
     <${UploadButton} class="primary" folder=${folder.name} path=${path} />
     <${Menu} subject="New" items=${creations(folder.name, path)}><${Icon} name="plus" />New<//>
   </div>`;
-  return html`<header class="toolbar">
+  return html`<header class="toolbar ${directory.view === "grid" ? "compact" : ""}">
     <${Breadcrumbs} folder=${folder.name} path=${path} query=${query} />
     ${canChange(directory) && additions}
     <button
@@ -154,12 +178,12 @@ function Toolbar(directory) {
 }
 
 /** @param {Directory} directory */
-function Options({ folder, query, searchBox, order, view, show }) {
-  const onOrder = (/** @type {EventOn<HTMLSelectElement>} */ event) => show({ sort: event.target.value || null });
+function Options({ folder, query, searchBox, order, view, show, arrange }) {
+  const onOrder = (/** @type {EventOn<HTMLSelectElement>} */ event) => arrange({ sort: event.target.value });
   const onTime = (/** @type {string | null} */ time) => show({ rev: null, time });
   const views = Object.entries({ list: "List", grid: "Grid" }).map(
     ([value, label]) =>
-      html`<button aria-pressed=${value === view} onClick=${() => show({ view: value })}>${label}</button>`,
+      html`<button aria-pressed=${value === view} onClick=${() => arrange({ view: value })}>${label}</button>`,
   );
   return html`${searchBox}
     <select aria-label="Sort by" value=${order} onChange=${onOrder}>
@@ -171,7 +195,7 @@ function Options({ folder, query, searchBox, order, view, show }) {
 
 /** @param {Directory} directory */
 function Entries(directory) {
-  const { folder, entries, request, order, selection, show } = directory;
+  const { folder, entries, request, order, selection, arrange } = directory;
   if (entries.length === 0 && request.search) return html`<${Empty} icon="search" title="No names match" />`;
   if (entries.length === 0) return html`<${Empty} icon="folder" title="This folder is empty" />`;
   const items = entries.map((entry) => present(directory, entry));
@@ -184,7 +208,7 @@ function Entries(directory) {
     anonymous=${!folder.history}
     select=${selection.pageCheckbox(entries)}
     order=${order || "name"}
-    onOrder=${(/** @type {string} */ sort) => show({ sort })}
+    onOrder=${(/** @type {string} */ sort) => arrange({ sort })}
   >
     ${items.map((item) => html`<${EntryRow} key=${item.path} ...${item}>${item.menu}<//>`)}
   <//>`;
