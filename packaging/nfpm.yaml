@@ -5,7 +5,7 @@ arch: ${ARCH}
 section: net
 priority: optional
 maintainer: The Lockstep maintainers
-license: Apache-2.0 AND LGPL-3.0-or-later # the second for libheif; see the README
+license: Apache-2.0
 description: |-
   File synchronization with versioned history
   Lockstep syncs folders between your machines and keeps their history.

@@ -6,6 +6,7 @@ import (
 	"image"
 	"image/color"
 	"image/jpeg"
+	"slices"
 	"testing"
 	"time"
 
@@ -128,7 +129,7 @@ func TestBrowserLargeDirectories(t *testing.T) {
 	save("photos/zebra.txt") // A directory of this size still follows changes.
 	measure("refresh after a revision", "", fmt.Sprintf("of %d", photos/100+1))
 	expectCostly("2")
-	if got := b.call(`() => work.thumbnails`); got != "1" && got != "2" {
+	if got := b.call(`() => work.thumbnails`); !slices.Contains([]string{"1", "2", "3", "4"}, got) {
 		t.Errorf("%s thumbnail requests were in flight at once", got)
 	}
 }

@@ -15,8 +15,10 @@ import (
 )
 
 // album returns photos whose dates are not in the order of their names. The HEIC files were made with heif-enc from
-// a testphoto of 640 by 480 pixels that was taken in 2002. One has a thumbnail that is 160 pixels wide.
+// a testphoto of 640 by 480 pixels that was taken in 2002. One has a thumbnail that is 160 pixels wide. It skips the test
+// without vips, which makes their previews.
 func album(t *testing.T) map[string]string {
+	requirePrograms(t, "vips")
 	takenIn := func(year int) string {
 		return string(testphoto.TakenAt(testphoto.JPEG(2000, 1500), time.Date(year, 6, 1, 12, 0, 0, 0, time.UTC)))
 	}
@@ -71,6 +73,12 @@ func (b *browser) swipeLeft(width int64) {
 
 func (b *browser) openPhoto(name string) {
 	b.t.Helper()
+	b.openTile(name)
+	b.seePhoto(name)
+}
+
+func (b *browser) openTile(name string) {
+	b.t.Helper()
 	b.until("the tile "+name, `(name) => {
 		const tile = `+findControl+`(name);
 		if (!tile?.matches("button, [aria-haspopup]")) return false;
@@ -78,7 +86,6 @@ func (b *browser) openPhoto(name string) {
 		tile.click();
 		return true;
 	}`, name)
-	b.seePhoto(name)
 }
 
 // tourAlbum starts at the album's grid, ordered by the date taken, and ends on the page of one photo.
@@ -86,12 +93,13 @@ func (b *browser) tourAlbum(name string, files map[string]string) {
 	b.until("the order of the dates", `() => /b.jpg.*c.heic.*d.HEIC.*a.jpg.*e<img/s.test(document.body.innerText)`)
 	b.until("thumbnails", `() => {
 		const widths = [...document.querySelectorAll(".photos img")].map((img) => img.naturalWidth).join();
-		return widths.startsWith("400,200,400,400") || widths;
+		return widths.startsWith("400,400,400,400") || widths;
 	}`)
 	b.audit(name + "-grid")
 	for _, width := range []int64{375, 1280} {
 		b.do(chromedp.EmulateViewport(width, 800))
 		b.openPhoto("b.jpg")
+		b.see("Jun 1, 2001, 12:00")
 		b.see("1 of 5")
 		b.swipeLeft(width)
 		b.seePhoto("c.heic")
@@ -101,7 +109,7 @@ func (b *browser) tourAlbum(name string, files map[string]string) {
 		b.until("a zoomed photo", `() => `+shownPhoto+`.getBoundingClientRect().width > innerWidth`)
 		b.do(chromedp.KeyEvent(kb.ArrowRight))
 		b.see("e<img src=x>.heic ·")
-		b.see("This image cannot be shown")
+		b.see("the server has no preview of it. Download it to open it.")
 		b.call(`() => history.back()`)
 		b.seeNoViewer()
 		b.until("the focus on the tile", `() => document.activeElement.innerText.trim() === "b.jpg"`)

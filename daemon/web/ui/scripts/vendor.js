@@ -1,6 +1,5 @@
 // Copies the libraries that package.json pins into static/third_party. Run it with `npm ci && npm run vendor`.
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
 
 const modules = new URL("../node_modules/", import.meta.url);
 const destination = new URL("../static/third_party/", import.meta.url);
@@ -21,7 +20,6 @@ const libraries = {
   },
 
   photoswipe: { "photoswipe.js": "dist/photoswipe.esm.min.js", "photoswipe.css": "dist/photoswipe.css" },
-  "libheif-js": { "libheif.js": "libheif-wasm/libheif.js", "LICENSE.libheif.txt": "libheif-wasm/LICENSE" },
 
   "tus-js-client": { "tus.js": "dist/tus.min.js" },
 };
@@ -91,28 +89,6 @@ function bundledLicense(library) {
   return `${library}, as part of a library above\n\n${read(`${library}/${file}`)}`;
 }
 
-// The LGPL asks for directions to the source. The decoder itself says which versions it was built from.
-function libheifNotice() {
-  const { version } = JSON.parse(read("libheif-js/package.json"));
-  const decoder = createRequire(import.meta.url)("libheif-js/wasm-bundle");
-  const start = decoder._de265_get_version();
-  const de265 = new TextDecoder().decode(decoder.HEAPU8.slice(start, decoder.HEAPU8.indexOf(0, start)));
-  return `To show HEIC photos, Lockstep contains libheif.js and libheif.wasm, unmodified, from the npm package
-libheif-js ${version}. They are under the GNU LGPL 3.0. LICENSE.libheif.txt has its text, and that of the GNU GPL 3.0.
-
-Their source code is in these repositories:
-
-  libheif ${decoder.heif_get_version()}: https://github.com/strukturag/libheif
-  libde265 ${de265}: https://github.com/strukturag/libde265
-  libheif-js ${version}: https://github.com/catdad-experiments/libheif-js
-
-In the last, scripts/install.js names the Emscripten build that the package takes its files from.
-
-To use another build, replace the two files in daemon/web/ui/static/third_party in Lockstep's source code,
-and run "go build ./cli/lockstep".
-`;
-}
-
 function copyPDFData() {
   mkdirSync(new URL("pdf/", destination));
   for (const [directory, wanted] of Object.entries(pdfData)) {
@@ -130,8 +106,6 @@ for (const [library, files] of Object.entries(libraries)) {
 }
 for (const [name, text] of Object.entries(declarations)) write(`${name}.d.ts`, `${text}\n`);
 copyPDFData();
-copyFileSync(new URL("libheif-js/libheif-wasm/libheif.wasm", modules), new URL("libheif.wasm", destination));
 write("lucide.js", iconModule());
-write("NOTICE.libheif.txt", libheifNotice());
 const licenses = [...Object.keys(libraries).map(license), ...bundled.trim().split(/\s+/).map(bundledLicense)];
 write("LICENSES.txt", licenses.join("\n----\n\n"));

@@ -14,13 +14,13 @@ export const placeOf = (folder, path) => [titleOf(folder), ...path.split("/").fi
 export const nameOf = (path) => display(baseName(path));
 
 /**
- * FileRow is one link, apart from its children, which are buttons.
- * @param {{icon: string, tone: string, title: string, href: string, place: string, facts: unknown[],
+ * FileRow is one link, apart from its children, which are buttons. A picture takes the place of the icon.
+ * @param {{icon: string, picture?: Children, tone: string, title: string, href: string, place: string, facts: unknown[],
  *   children?: Children}} props
  */
-export function FileRow({ icon, tone, title, href, place, facts, children }) {
+export function FileRow({ icon, picture, tone, title, href, place, facts, children }) {
   return html`<li class="file-row">
-    <span class="tile ${tone}"><${Icon} name=${icon} /></span>
+    <span class="tile ${tone}">${picture || html`<${Icon} name=${icon} />`}</span>
     <div class="grow">
       <a class="title" href=${href}>${title}</a>
       <p class="muted"><span>${place}</span> <span>${facts.filter(Boolean).join(" · ")}</span></p>

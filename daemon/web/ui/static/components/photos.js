@@ -1,12 +1,13 @@
-// Thumbnails, and the viewer for the images of a listing.
+// Thumbnails, and the viewer for the photos and videos of a listing.
 import { call, download } from "../lib/api.js";
 import { useLoad } from "../lib/hooks.js";
 import { loadPage } from "../lib/listing.js";
 import { baseName, display, pathOf, revision, versionAt } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
 import { folderNamed } from "../lib/session.js";
+import { Turns } from "../lib/turns.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
-import { heicThumbnail, isHEIC } from "../photos/heic.js";
+import { kindOf } from "../preview/content.js";
 import { closeDialog, notify } from "./actions.js";
 import { Icon } from "./basic.js";
 
@@ -15,38 +16,43 @@ import { Icon } from "./basic.js";
 /** @typedef {ReturnType<typeof versionAt>} Version */
 
 /**
- * A browser opens only six connections to a host. Thumbnails take turns on two, so that the rest of the page never
- * waits for them.
- * @type {Promise<unknown>[]}
+ * A browser opens six connections to a host, and the public site runs six of a device's calls at a time. Thumbnails
+ * leave two of them, so that the rest of the page never waits.
  */
-const lanes = [Promise.resolve(), Promise.resolve()];
+const thumbnailTurns = new Turns(4);
+
+/** After a temporary failure, a thumbnail waits this many milliseconds. The wait doubles up to the longest. */
+const FIRST_WAIT = 1000;
+const LONGEST_WAIT = 60_000;
 
 /**
- * loadThumbnail returns a source for an img element.
- * @param {Version} version
+ * loadPicture returns a source for an img element.
+ * @param {Version} version of a photo or a video
+ * @param {"thumbnail" | "preview"} size A preview fills a screen.
  * @param {AbortSignal} signal
  */
-function loadThumbnail(version, signal) {
-  const result = Promise.resolve(lanes.shift()).then(async () => {
-    if (isHEIC(atob(version.target.rel.b64))) {
-      const { url } = await call("link", version, signal);
-      return heicThumbnail(url, signal);
-    }
-    const { jpeg } = await call("thumbnail", version, signal);
-    return `data:image/jpeg;base64,${jpeg}`;
-  });
-  lanes.push(result.catch(() => {}));
-  return result;
+export async function loadPicture(version, size, signal) {
+  const { jpeg } = await call("thumbnail", { ...version, large: size === "preview" }, signal);
+  return `data:image/jpeg;base64,${jpeg}`;
 }
 
 /**
- * Thumbnail loads a preview while it is near the screen. Until then, or if there is none, it is an icon.
+ * isTemporary reports whether a request may succeed later. A failure without a status never reached the server.
+ * @param {Failure} failure
+ */
+const isTemporary = ({ status }) => !status || status === 408 || status === 429 || status >= 500;
+
+/**
+ * Thumbnail loads a picture of a photo or a video while it is near the screen. Until then, or if there is none, it is
+ * an icon. It keeps its first picture, so give it a key that changes with the content.
  * @param {{version: Version}} props
  */
 export function Thumbnail({ version }) {
   const box = useRef(/** @type {HTMLElement | null} */ (null));
   const [near, setNear] = useState(false);
   const [source, setSource] = useState("");
+  const [failures, setFailures] = useState(0);
+  const isRefused = useRef(false);
   useEffect(() => {
     const observer = new IntersectionObserver((changes) => setNear(changes[changes.length - 1].isIntersecting), {
       rootMargin: "300px",
@@ -55,14 +61,28 @@ export function Thumbnail({ version }) {
     return () => observer.disconnect();
   }, []);
   useEffect(() => {
-    if (!near || source) return;
+    if (!near || source || isRefused.current) return;
     const controller = new AbortController();
-    // After a failure the icon stays, and the viewer explains or shows the original.
-    loadThumbnail(version, controller.signal).then(setSource, () => {});
-    return () => controller.abort();
-  }, [near]);
+    const { signal } = controller;
+    let retry = 0;
+    /** @param {Failure} failure */
+    function onFailure(failure) {
+      if (signal.aborted) return;
+      isRefused.current = !isTemporary(failure);
+      if (isRefused.current) return; // The icon stays, and the viewer explains or shows the original.
+      const wait = Math.min(FIRST_WAIT * 2 ** failures, LONGEST_WAIT);
+      retry = window.setTimeout(() => setFailures(failures + 1), wait);
+    }
+    thumbnailTurns.run(() => loadPicture(version, "thumbnail", signal), signal).then(setSource, onFailure);
+    return () => {
+      controller.abort();
+      clearTimeout(retry);
+    };
+  }, [near, failures]);
+  const isVideo = kindOf(atob(version.target.rel.b64)) === "video";
   return html`<span class="picture" ref=${box}>
-    ${source ? html`<img src=${source} alt="" />` : html`<${Icon} name="image" />`}
+    ${source ? html`<img src=${source} alt="" />` : html`<${Icon} name=${isVideo ? "film" : "image"} />`}
+    ${source && isVideo && html`<span class="playable"><${Icon} name="play" /></span>`}
   </span>`;
 }
 
@@ -73,7 +93,7 @@ export function Thumbnail({ version }) {
  * @param {string} file.path percent-encoded
  * @param {number} file.size
  * @param {number | null} [file.rev] The default is the current version.
- * @param {string} [file.taken] what the camera's clock showed, like "2026-05-01T14:03:00"
+ * @param {string} [file.taken] what the camera's clock showed, like "2026-05-01T14:03:00". Without it, the server is asked.
  * @returns {Photo}
  */
 export function photoOf({ folder, path, size, rev, taken }) {
@@ -81,10 +101,11 @@ export function photoOf({ folder, path, size, rev, taken }) {
   return {
     name: display(baseName(path)),
     size,
-    taken: async () => taken,
+    taken: async (signal) => taken ?? (await call("taken", version, signal)).taken,
     page: folderURL(folder, "view", path, { rev }),
     url: async (signal) => (await call("link", version, signal)).url,
-    thumbnail: (signal) => loadThumbnail(version, signal),
+    thumbnail: (signal) => loadPicture(version, "thumbnail", signal),
+    preview: (signal) => loadPicture(version, "preview", signal),
     download: () => download(version),
   };
 }
@@ -101,7 +122,7 @@ export function photoOf({ folder, path, size, rev, taken }) {
 const imagesOf = (page) => page.items.filter((_, index) => page.images[index] >= 0);
 
 /**
- * ListingAlbum has the images of a browse request. It loads further pages as they are reached, in both directions.
+ * ListingAlbum has the photos and videos of a browse request. It loads further pages as they are reached, in both directions.
  * @implements {Album}
  */
 class ListingAlbum {
@@ -164,7 +185,7 @@ class ListingAlbum {
 }
 
 /**
- * Viewer shows the images of a listing on the whole screen. Open it with openDialog.
+ * Viewer shows the photos and videos of a listing on the whole screen. Open it with openDialog.
  * @param {ViewerProps} props
  */
 export function Viewer(props) {

@@ -4,10 +4,25 @@ import { call } from "../lib/api.js";
 import { useLoad } from "../lib/hooks.js";
 import { baseName, display, versionAt } from "../lib/path.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
-import { heicImage, isHEIC } from "../photos/heic.js";
-import { checkSize, decodeText, kindOf, MAX_BYTES, NoPreview, read, svgURL } from "../preview/content.js";
+import {
+  cannotShow,
+  canTryOriginal,
+  checkSize,
+  decodeText,
+  isHEIC,
+  kindOf,
+  MAX_BYTES,
+  mayMove,
+  NoPreview,
+  read,
+  svgURL,
+} from "../preview/content.js";
 import { showDocument } from "../preview/host.js";
 import { Empty, ErrorNotice, Loading } from "./basic.js";
+import { loadPicture } from "./photos.js";
+
+/** Up to this many bytes, a photo arrives about as soon as its preview would. */
+const MAX_QUICK_ORIGINAL = 1 << 20;
 
 /**
  * @typedef {object} FileVersion
@@ -47,7 +62,8 @@ function Attempt({ file, retry }) {
  * @param {AbortSignal} signal
  */
 async function loadView(file, props, signal) {
-  const link = () => call("link", versionAt(file.folder, file.path, file.rev), signal);
+  const version = versionAt(file.folder, file.path, file.rev);
+  const link = () => call("link", version, signal);
   const { url, size } = await link();
   if (size === 0) return html`<${Empty} icon="file" title="This file is empty" />`;
 
@@ -57,12 +73,34 @@ async function loadView(file, props, signal) {
   const isLongMarkdown = kind === "markdown" && size > MAX_BYTES.markdown;
   if (kind === "text" || isLongMarkdown) return textView(await read(url, "text", signal), size);
 
+  if (kind === "image" || kind === "raw") {
+    const source = await choosePicture({ name: props.name, size, url, version }, signal);
+    return html`<${Picture} url=${source} size=${size} ...${props} />`;
+  }
+
   checkSize(kind, size);
-  if (isHEIC(file.path)) return html`<${Picture} url=${await heicImage(url, signal)} ...${props} />`;
-  if (kind === "image") return html`<${Picture} url=${url} ...${props} />`;
   const content = await read(url, kind, signal);
-  if (kind === "svg") return html`<${Picture} url=${await svgURL(content)} ...${props} />`;
+  if (kind === "svg") return html`<${Picture} url=${await svgURL(content)} size=${size} ...${props} />`;
   return html`<${Sandboxed} kind=${kind} content=${content} ...${props} />`;
+}
+
+/**
+ * choosePicture returns the source of a photo's preview, or the url of the original if that is better or the only one.
+ * The pages of links have the same rules, in daemon/web/link/photos.go.
+ * @param {{name: string, size: number, url: string, version: ReturnType<typeof versionAt>}} photo
+ * @param {AbortSignal} signal
+ */
+async function choosePicture(photo, signal) {
+  const isQuick = photo.size <= MAX_QUICK_ORIGINAL && !isHEIC(photo.name);
+  const prefersOriginal = isQuick || mayMove(photo.name);
+  if (prefersOriginal && canTryOriginal(photo)) return photo.url;
+  try {
+    return await loadPicture(photo.version, "preview", signal);
+  } catch (error) {
+    if (canTryOriginal(photo)) return photo.url;
+    const isRefused = /** @type {Failure} */ (error).status === 422;
+    throw isRefused ? cannotShow(photo) : error;
+  }
 }
 
 /**
@@ -77,9 +115,9 @@ function textView(start, size) {
     ${isCut && html`<p class="padded muted">Only the first part is shown. Download the file to see the rest.</p>`}`;
 }
 
-/** @param {ViewProps & {url: string}} props */
-function Picture({ url, name, onFailure }) {
-  const onError = () => onFailure(new NoPreview("This image cannot be shown"));
+/** @param {ViewProps & {url: string, size: number}} props */
+function Picture({ url, size, name, onFailure }) {
+  const onError = () => onFailure(cannotShow({ name, size }));
   return html`<figure><img src=${url} alt=${name} onError=${onError} /></figure>`;
 }
 

@@ -34,6 +34,14 @@ export const day = timeFormat({ dateStyle: "full" });
 export const clock = timeFormat({ timeStyle: "short" });
 const date = timeFormat({ dateStyle: "medium" });
 
+const dateTimeInUTC = timeFormat({ dateStyle: "medium", timeStyle: "short", timeZone: "UTC" });
+
+/**
+ * cameraTime formats what a camera's clock showed. Treating it as UTC keeps the browser's zone from shifting it.
+ * @param {string} taken like "2026-05-01T14:03:00"
+ */
+export const cameraTime = (taken) => dateTimeInUTC(`${taken}Z`);
+
 /**
  * ago says how old something is, as in "5 minutes ago".
  * @param {string} time

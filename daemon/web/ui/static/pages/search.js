@@ -3,14 +3,16 @@ import { Button } from "../components/actions.js";
 import { Card, Empty, Icon, Loaded, PageHeader, Warning } from "../components/basic.js";
 import { iconOf } from "../components/entries.js";
 import { FileRow, nameOf, placeOf } from "../components/filerow.js";
+import { Thumbnail } from "../components/photos.js";
 import { recover } from "../components/restore.js";
 import { call } from "../lib/api.js";
 import { briefTime, bytes, count, number } from "../lib/format.js";
 import { useDebounced, useLoad } from "../lib/hooks.js";
-import { parentOf, pathOf } from "../lib/path.js";
+import { parentOf, pathOf, versionAt } from "../lib/path.js";
 import { folderURL, navigate, searchURL } from "../lib/router.js";
 import { folderNamed, session, useChange } from "../lib/session.js";
 import { html, useLayoutEffect, useRef, useState } from "../lib/view.js";
+import { isMedia } from "../preview/content.js";
 
 const LIMIT = 200;
 
@@ -110,7 +112,10 @@ function Result({ found }) {
   ];
   const bringBack = () => recover(folder, path);
   const canRecover = deleted && folderNamed(folder)?.write;
+  const hasPicture = found.kind === "file" && !deleted && isMedia(path);
+  const thumbnail = html`<${Thumbnail} key="${found.size} ${found.mtime}" version=${versionAt(folder, path)} />`;
   return html`<${FileRow}
+    picture=${hasPicture && thumbnail}
     icon=${deleted ? "trash" : iconOf(found)}
     tone=${deleted ? "neutral" : "info"}
     title=${nameOf(path)}

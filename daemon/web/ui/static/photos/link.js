@@ -1,6 +1,5 @@
-// Opens the photos of a linked directory in the viewer. Without script, each leads to a page of its own.
+// Opens the photos and videos of a linked directory in the viewer. Without script, each leads to a page of its own.
 import { element } from "../preview/host.js";
-import { heicThumbnail, isHEIC } from "./heic.js";
 import { Viewer } from "./viewer.js";
 
 /** @import { Album, Photo } from "./viewer.js" */
@@ -15,9 +14,14 @@ const tilesOf = (page) => [...(page.querySelector(".photos")?.querySelectorAll("
 const photoOf = (tile) => ({
   name: tile.textContent,
   size: Number(tile.dataset.size),
+  async taken(signal) {
+    const response = await fetch(`${tile.href}?taken`, { signal });
+    return response.ok ? response.text() : undefined;
+  },
   page: tile.href,
   url: async () => `${tile.href}?view`,
   thumbnail: async () => tile.querySelector("img")?.src ?? "",
+  preview: async () => `${tile.href}?preview`,
   download: async () => element("a", { href: `${tile.href}?download`, download: "" }).click(),
 });
 
@@ -69,24 +73,8 @@ class LinkAlbum {
   }
 }
 
-/** @param {HTMLAnchorElement} tile */
-async function showHEIC(tile) {
-  const src = await heicThumbnail(`${tile.href}?view`);
-  tile.querySelector("img")?.setAttribute("src", src);
-}
-
-let thumbnails = Promise.resolve();
-const observer = new IntersectionObserver((changes) => {
-  for (const { target } of changes.filter((change) => change.isIntersecting)) {
-    observer.unobserve(target);
-    // After a failure, the placeholder stays.
-    thumbnails = thumbnails.then(() => showHEIC(/** @type {HTMLAnchorElement} */ (target))).catch(() => {});
-  }
-});
-
 const album = new LinkAlbum();
 for (const [index, tile] of tilesOf(document).entries()) {
-  if (isHEIC(tile.href)) observer.observe(tile);
   tile.ariaHasPopup = "dialog";
   tile.onclick = (event) => {
     if (event.ctrlKey || event.metaKey || event.shiftKey) return;

@@ -1,21 +1,22 @@
 // The full-screen viewer, in the app and on link pages. PhotoSwipe moves and zooms the slides. It would build them and
 // its buttons from strings of HTML, which Trusted Types forbid, so it gets finished elements and has no buttons.
 import { Icon } from "../components/basic.js";
-import { bytes, capitalize, number } from "../lib/format.js";
+import { bytes, cameraTime, capitalize, number } from "../lib/format.js";
 import { html, render } from "../lib/view.js";
-import { checkSize, NoPreview } from "../preview/content.js";
+import { kindOf, NoPreview } from "../preview/content.js";
 import { element } from "../preview/host.js";
 import PhotoSwipe from "../third_party/photoswipe.js";
-import { heicImage, isHEIC } from "./heic.js";
+import { loadOriginal, loadPhoto, loadPlayer } from "./media.js";
 
 /**
- * @typedef {object} Photo
+ * @typedef {object} Photo It may also be a video.
  * @property {string} name
  * @property {number} size
- * @property {(signal: AbortSignal) => Promise<string | undefined>} [taken] like "2026-05-01T14:03:00"
+ * @property {(signal: AbortSignal) => Promise<string | undefined>} taken like "2026-05-01T14:03:00"
  * @property {string} page the address of the file's own page
- * @property {(signal: AbortSignal) => Promise<string>} url
- * @property {(signal: AbortSignal) => Promise<string>} thumbnail a source to show while the photo loads
+ * @property {(signal: AbortSignal) => Promise<string>} url the address of the original
+ * @property {(signal: AbortSignal) => Promise<string>} thumbnail a source to show while the preview loads
+ * @property {(signal: AbortSignal) => Promise<string>} preview a source that fills a screen
  * @property {() => Promise<void>} download
  */
 
@@ -27,7 +28,20 @@ import { heicImage, isHEIC } from "./heic.js";
  *   not called again until it has finished.
  */
 
-/** @typedef {{photo?: Photo, view: HTMLElement, width?: number, height?: number, loading: AbortController}} Slide */
+/**
+ * @typedef {object} Slide
+ * @property {Photo} [photo]
+ * @property {string} [taken]
+ * @property {HTMLElement} view
+ * @property {number} [width] of the first image that was loaded, in pixels. Only a slide with one can be zoomed.
+ * @property {number} [height]
+ * @property {boolean} [isSettled] whether it shows a photo, a video or a failure
+ * @property {boolean} [needsOriginal] whether it shows a preview, and the original has not been asked for
+ * @property {AbortController} loading
+ */
+
+/** The browser's controls take about this many pixels at the bottom of a video. */
+const PLAYER_CONTROLS_HEIGHT = 72;
 
 const NO_CONTROLS = { close: false, zoom: false, counter: false, preloader: false, arrowPrev: false, arrowNext: false };
 
@@ -104,6 +118,9 @@ export class Viewer {
       bgOpacity: 1,
       showHideAnimationType: "none",
       wheelToZoom: true,
+      // The defaults stop at the size of the preview, but the original has more detail.
+      secondaryZoomLevel: (levels) => 3 * levels.fit,
+      maxZoomLevel: 4,
       clickToCloseNonZoomable: false,
       // The dialog does these.
       escKey: false,
@@ -119,6 +136,12 @@ export class Viewer {
     });
     // PhotoSwipe is in the middle of moving its slides when it says this.
     swiper.on("change", () => queueMicrotask(() => this.#update()));
+    swiper.on("zoomPanUpdate", ({ slide }) => {
+      if (slide.currZoomLevel > slide.zoomLevels.initial) this.#sharpen(slide.content);
+    });
+    swiper.on("pointerDown", (event) => {
+      if (isOnPlayerControls(event.originalEvent)) event.preventDefault(); // Seeking must not move the slide.
+    });
     swiper.on("close", this.#goBack);
     return swiper;
   }
@@ -129,12 +152,15 @@ export class Viewer {
     const current = this.#swiper.currIndex;
     const wanted = [current, current + 1, current - 1].filter((index) => index >= 0 && index < this.#album.count);
     for (const [index, slide] of this.#slides) {
+      if (index !== current) slide.view.querySelector("video")?.pause();
       if (wanted.includes(index)) continue;
       slide.loading.abort();
       this.#slides.delete(index);
     }
     for (const index of wanted) {
-      if (!this.#slides.has(index)) this.#load(index);
+      // On a slow connection, the neighbors would delay the photo that the user is waiting for.
+      const isDue = index === current || this.#slides.get(current)?.isSettled;
+      if (isDue && !this.#slides.has(index)) this.#load(index);
     }
     // The last pages of an album may turn out to have no photos.
     if (current >= this.#album.count) this.#swiper.goTo(this.#album.count - 1);
@@ -152,6 +178,8 @@ export class Viewer {
       Object.assign(slide, changes);
       if (!signal.aborted && !this.#isLeaving) this.#swiper.refreshSlideContent(index);
     };
+    /** @param {unknown} error */
+    const fail = (error) => show({ view: message(explain(error)), isSettled: true });
     this.#slides.set(index, slide);
     try {
       const lookup = this.#lookups.then(() => this.#album.at(index));
@@ -159,22 +187,55 @@ export class Viewer {
       const photo = await lookup;
       show({ photo });
       if (!photo) throw new Error("This photo is gone");
+      this.#loadDate(slide, photo);
+      if (kindOf(photo.name) === "video") {
+        show({ view: await loadPlayer(photo, signal, fail), isSettled: true });
+        return;
+      }
       photo.thumbnail(signal).then(
         (src) => waiting.append(element("img", { src, alt: "" })),
         () => {}, // The photo itself may still load.
       );
-      const view = await loadImage(photo, signal);
-      show({ view, width: view.naturalWidth, height: view.naturalHeight });
+      const { image, isOriginal } = await loadPhoto(photo, signal);
+      const size = { width: image.naturalWidth, height: image.naturalHeight };
+      show({ view: image, ...size, needsOriginal: !isOriginal, isSettled: true });
     } catch (error) {
-      show({ view: message(explain(error)) });
+      fail(error);
+    }
+  }
+
+  /** @param {Slide} slide @param {Photo} photo */
+  async #loadDate(slide, photo) {
+    slide.taken = await photo.taken(slide.loading.signal).catch(() => undefined); // The photo matters more.
+    if (!this.#isLeaving) this.#showControls();
+  }
+
+  /**
+   * sharpen puts the original in the place of a preview. Refreshing the slide would reset its zoom.
+   * @param {{index: number, element?: HTMLElement}} content PhotoSwipe's record of what a slide shows
+   */
+  async #sharpen(content) {
+    const slide = this.#slides.get(content.index);
+    if (!slide?.photo || !slide.needsOriginal) return;
+    slide.needsOriginal = false;
+    try {
+      const original = await loadOriginal(slide.photo, slide.loading.signal);
+      await original.decode(); // Otherwise the screen would be black meanwhile.
+      original.style.cssText = slide.view.style.cssText;
+      slide.view.replaceWith(original);
+      slide.view = original;
+      content.element = original;
+    } catch {
+      // The preview stays.
     }
   }
 
   #showControls(problem = "") {
     const swiper = this.#swiper;
     const index = swiper.currIndex;
-    const photo = this.#slides.get(index)?.photo;
+    const { photo, taken } = this.#slides.get(index) ?? {};
     const { count, isCounted } = this.#album;
+    const facts = [taken && cameraTime(taken), isCounted && `${number(index + 1)} of ${number(count)}`];
     const download = () => photo?.download().catch((error) => this.#showControls(explain(error)));
     const showDetails = () => {
       this.remove();
@@ -185,7 +246,7 @@ export class Viewer {
           <${Control} label="Close" icon="x" action=${this.#goBack} />
           <div role="status">
             <strong>${photo && `${photo.name} · ${bytes(photo.size)}`}</strong>
-            ${isCounted && `${number(index + 1)} of ${number(count)}`} ${problem}
+            ${facts.filter(Boolean).join(" · ")} ${problem}
           </div>
           <${Control} label="Details" icon="info" action=${photo && showDetails} />
           <${Control} label="Download" icon="download" action=${photo && download} />
@@ -210,20 +271,8 @@ function explain(error) {
   return `${capitalize(/** @type {Error} */ (error).message)}.${advice}`;
 }
 
-/**
- * @param {Photo} photo
- * @param {AbortSignal} signal
- * @returns {Promise<HTMLImageElement>}
- */
-async function loadImage(photo, signal) {
-  checkSize("image", photo.size);
-  const url = await photo.url(signal);
-  const src = isHEIC(photo.name) ? await heicImage(url, signal) : url;
-  signal.throwIfAborted();
-  const image = element("img", { className: "pswp__img", alt: photo.name, src });
-  signal.addEventListener("abort", () => image.removeAttribute("src")); // This ends the download.
-  return new Promise((resolve, reject) => {
-    image.onload = () => resolve(image);
-    image.onerror = () => reject(new NoPreview("This image cannot be shown"));
-  });
+/** @param {PointerEvent} event */
+function isOnPlayerControls({ target, clientY }) {
+  if (!(target instanceof HTMLVideoElement)) return false;
+  return clientY > target.getBoundingClientRect().bottom - PLAYER_CONTROLS_HEIGHT;
 }

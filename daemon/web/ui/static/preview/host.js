@@ -16,7 +16,7 @@ const MAX_HEIGHT = 30_000;
 export const element = (tag, properties) => Object.assign(document.createElement(tag), properties);
 
 /** @param {HTMLIFrameElement} frame */
-export function sandboxed(frame) {
+function sandboxed(frame) {
   frame.setAttribute("sandbox", "allow-scripts");
   frame.src = new URL("frame.html", import.meta.url).href;
   return frame;
@@ -67,7 +67,7 @@ function toUTF8(content) {
  * readAsset returns null if it may not or cannot load the file.
  * @param {string} name
  */
-export async function readAsset(name) {
+async function readAsset(name) {
   if (!ASSET.test(name)) return null;
   try {
     const response = await fetch(new URL(`../${name}`, import.meta.url));

@@ -43,9 +43,8 @@ step "the archive and checksums"
 tar -xf /in/lockstep_${new}_*.tar.gz -C /opt --strip-components=1
 /opt/lockstep version | grep -F "lockstep $new "
 grep -q hashicorp/raft /opt/THIRD_PARTY_LICENSES
-for text in 'GNU LESSER GENERAL PUBLIC LICENSE' 'GNU GENERAL PUBLIC LICENSE' strukturag/libde265; do
-  grep -q "$text" /opt/THIRD_PARTY_LICENSES
-done
+grep -q photoswipe /opt/THIRD_PARTY_LICENSES
+if grep 'GNU LESSER GENERAL PUBLIC LICENSE' /opt/THIRD_PARTY_LICENSES; then exit 1; fi
 
 step "systemd accepts the packaged and generated units"
 deb_install $old
