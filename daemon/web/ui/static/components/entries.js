@@ -2,8 +2,10 @@
 import { bytes, dateTime, number } from "../lib/format.js";
 import { useDebounced } from "../lib/hooks.js";
 import { PAGE_SIZE } from "../lib/listing.js";
+import { onLongPress } from "../lib/longpress.js";
 import { display, pathOf } from "../lib/path.js";
-import { html, useState } from "../lib/view.js";
+import { html, useMemo, useRef, useState } from "../lib/view.js";
+import { Button, notifyFailure } from "./actions.js";
 import { Badge, Icon, Notice, Pager, Provisional } from "./basic.js";
 
 /** @import { Listing } from "../lib/listing.js" */
@@ -58,21 +60,63 @@ export function useSearch() {
 }
 
 /**
+ * pathsBetween returns the paths of the entries from one path to another, or none if either is not among them.
+ * @param {Api.ListEntry[]} entries @param {string} start @param {string} end
+ */
+export function pathsBetween(entries, start, end) {
+  const paths = entries.map((entry) => pathOf(entry));
+  const ends = [paths.indexOf(start), paths.indexOf(end)];
+  return ends.includes(-1) ? [] : paths.slice(Math.min(...ends), Math.max(...ends) + 1);
+}
+
+/**
  * useSelection holds the selected paths across pages. A change of scope clears it.
  * @param {string} scope
+ * @param {(start: any, end: any) => string[] | Promise<string[]>} [between] returns what a click with Shift selects,
+ *   given the positions of that item and of the one that was clicked before
  */
-export function useSelection(scope) {
-  const none = { scope, paths: /** @type {Set<string>} */ (new Set()) };
+export function useSelection(scope, between = () => []) {
+  const none = useMemo(() => ({ scope, paths: /** @type {Set<string>} */ (new Set()) }), [scope]);
   const [state, setState] = useState(none);
   const { paths } = state.scope === scope ? state : none;
+  const lastPosition = useRef(/** @type {unknown} */ (null));
   /** @param {string[]} changed @param {boolean} selected */
   function set(changed, selected) {
-    const next = new Set(paths);
-    for (const path of changed) {
-      if (selected) next.add(path);
-      else next.delete(path);
+    setState((current) => {
+      const next = new Set(current.scope === scope ? current.paths : []);
+      for (const path of changed) {
+        if (selected) next.add(path);
+        else next.delete(path);
+      }
+      return { scope, paths: next };
+    });
+  }
+  /**
+   * gestures returns the listeners for an item's row or tile. A long press selects the item. So does a click, instead
+   * of opening it, if Shift is held or something is selected already.
+   * @param {string} path @param {unknown} position
+   */
+  function gestures(path, position = path) {
+    const isInMenu = (/** @type {Event} */ { target }) => target instanceof Element && target.closest(".more, dialog");
+    /** @param {EventOn<HTMLElement, MouseEvent>} event */
+    function onClickCapture(event) {
+      if (isInMenu(event)) return;
+      const isOnCheckbox = event.target.matches("input");
+      const isSelecting = paths.size > 0;
+      if (!isOnCheckbox && !isSelecting && !event.shiftKey) return;
+      if (!isOnCheckbox) {
+        event.preventDefault();
+        event.stopPropagation();
+        set([path], !paths.has(path));
+      }
+      if (event.shiftKey && isSelecting && lastPosition.current) {
+        getSelection()?.removeAllRanges(); // The browser has marked the text between the clicks.
+        const range = Promise.resolve(between(lastPosition.current, position));
+        range.then((covered) => set(covered, !paths.has(path)), notifyFailure);
+      }
+      lastPosition.current = position;
     }
-    setState({ scope, paths: next });
+    return { onClickCapture, ...onLongPress((event) => isInMenu(event) || set([path], true)) };
   }
   /** @param {string} label @param {string[]} covered */
   const checkbox = (label, covered) =>
@@ -88,10 +132,11 @@ export function useSelection(scope) {
     return checkbox("Select this page", covered);
   }
   return {
-    paths: [...paths],
+    paths: useMemo(() => [...paths], [paths]),
+    gestures,
     checkbox,
     pageCheckbox,
-    select: (/** @type {string} */ path) => set([path], true),
+    select: (/** @type {string[]} */ added) => set(added, true),
     deselect: (/** @type {string[]} */ done) => set(done, false),
     clear: () => setState(none),
   };
@@ -109,6 +154,21 @@ export function SelectionBar({ selection, all, children }) {
     ${children}
     <button class="quiet" aria-label="Clear" onClick=${selection.clear}><${Icon} name="x" /></button>
   </div>`;
+}
+
+/**
+ * Commands shows actions as the buttons of a SelectionBar.
+ * @param {{actions: import("./menu.js").MenuItems}} props
+ */
+export function Commands({ actions }) {
+  const buttons = actions.map(
+    (item) =>
+      item &&
+      html`<${Button} key=${item.label} aria-label="${item.label} selected" icon=${item.icon} action=${item.action}
+        >${item.label}<//
+      >`,
+  );
+  return html`<div class="inline commands">${buttons}</div>`;
 }
 
 /**
@@ -185,13 +245,14 @@ export function EntryTable({ event, anonymous, select, order = "", onOrder, chil
  * @param {string} props.label
  * @param {string} [props.href]
  * @param {Children} [props.select]
+ * @param {Attributes} [props.gestures] from the selection
  * @param {boolean} [props.notHere]
  * @param {Children} props.children its actions
  */
-export function EntryRow({ entry, label, href, select, notHere, children }) {
+export function EntryRow({ entry, label, href, select, gestures, notHere, children }) {
   const { by, node, queued } = entry.deleted ?? entry;
   const size = entry.kind === "file" && bytes(entry.size);
-  return html`<tr>
+  return html`<tr ...${gestures}>
     <td>
       <div class="selectable">
         ${select}

@@ -2,12 +2,12 @@
 import { call } from "../lib/api.js";
 import { count, number } from "../lib/format.js";
 import { useListing } from "../lib/listing.js";
-import { baseName, decode, display, isInside, join, parentOf, pathOf, revision, target } from "../lib/path.js";
+import { baseName, decode, display, join, parentOf, pathOf, revision, target } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
-import { refresh, titleOf } from "../lib/session.js";
+import { folderNamed, refresh, titleOf } from "../lib/session.js";
 import { html, useEffect, useLayoutEffect, useRef, useState } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
-import { Field, Icon, Loaded, Pager } from "./basic.js";
+import { Field, Icon, Loaded, Notice, Pager } from "./basic.js";
 
 /** @import { MenuItem } from "./menu.js" */
 
@@ -18,27 +18,33 @@ import { Field, Icon, Loaded, Pager } from "./basic.js";
  * @property {(paths: string[]) => void} [onGone] receives those that are no longer where they were
  */
 
+/** @typedef {Api.ChangeResponse & {folder: string}} Change */
+
 /**
  * change makes one change. Its paths are percent-encoded.
  * @param {string} folder
  * @param {{action: Api.ChangeRequest["action"], path: string, from?: string, text?: string, base?: string}} request
+ * @returns {Promise<Change>}
  */
-export function change(folder, { path, from, ...rest }) {
-  return call("change", { folder, path: target(folder, path).rel, from: from && target(folder, from).rel, ...rest });
+export async function change(folder, { path, from, ...rest }) {
+  const paths = { path: target(folder, path).rel, from: from && target(folder, from).rel };
+  const response = await call("change", { folder, ...paths, ...rest });
+  return { ...response, folder };
 }
 
 /**
  * announce reports finished changes, and offers to take them back.
- * @param {string} text @param {string} folder @param {Api.ChangeResponse[]} results
+ * @param {string} text @param {Change[]} results
  */
-export function announce(text, folder, results, failed = false) {
-  const revisions = results.map((result) => result.revision).filter(Boolean);
+export function announce(text, results, failed = false) {
+  const revisions = results.filter((result) => result.revision);
   let skipped = 0;
   // A revision leaves the list once it is undone, so that another try continues after a failure.
   async function undo() {
     try {
       while (revisions.length > 0) {
-        const { result } = await call("undo", { target: target(folder), rev: revision(revisions.at(-1)) });
+        const last = revisions[revisions.length - 1];
+        const { result } = await call("undo", { target: target(last.folder), rev: revision(last.revision) });
         skipped += result.skipped ?? 0;
         revisions.pop();
       }
@@ -60,11 +66,11 @@ export function announce(text, folder, results, failed = false) {
 export function creations(folder, directory) {
   /** @param {string} path */
   async function makeDirectory(path) {
-    announce(`Created ${nameOf([path])}`, folder, [await change(folder, { action: "mkdir", path })]);
+    announce(`Created ${nameOf([path])}`, [await change(folder, { action: "mkdir", path })]);
   }
   /** @param {string} path */
   async function makeFile(path) {
-    announce(`Created ${nameOf([path])}`, folder, [await change(folder, { action: "save", path, text: "" })]);
+    announce(`Created ${nameOf([path])}`, [await change(folder, { action: "save", path, text: "" })]);
     navigate(folderURL(folder, "edit", path));
   }
   const kinds = [
@@ -79,16 +85,23 @@ export function creations(folder, directory) {
 }
 
 /**
- * rearrangements returns the ways to take items from their place.
- * @param {Items} items @returns {(MenuItem | false)[]}
+ * rearrangements returns the ways to take items from their place. There is one group for each folder. Those of
+ * read-only folders are left alone, and at least one group must be of another folder.
+ * @param {...Items} all @returns {(MenuItem | false)[]}
  */
-export function rearrangements(items) {
+export function rearrangements(...all) {
+  const groups = all.filter(({ folder }) => folderNamed(folder)?.write);
+  const readOnly = all.filter((group) => !groups.includes(group));
+  const isSingle = pathsIn(all).length === 1;
   return [
-    items.paths.length === 1 && { label: "Rename", icon: "pencil", action: () => openDialog(RenameDialog, items) },
-    { label: "Move", icon: "folder-input", action: () => openDialog(MoveDialog, items) },
-    { label: "Delete", icon: "trash", danger: true, action: () => openDialog(DeleteDialog, items) },
+    isSingle && { label: "Rename", icon: "pencil", action: () => openDialog(RenameDialog, all[0]) },
+    { label: "Move", icon: "folder-input", action: () => openDialog(MoveDialog, { groups, readOnly }) },
+    { label: "Delete", icon: "trash", danger: true, action: () => openDialog(DeleteDialog, { groups, readOnly }) },
   ];
 }
+
+/** @param {Items[]} groups */
+const pathsIn = (groups) => groups.flatMap((group) => group.paths);
 
 /** @param {string[]} paths */
 const nameOf = (paths) => (paths.length === 1 ? display(baseName(paths[0])) : count(paths.length, "item"));
@@ -116,7 +129,7 @@ function RenameDialog({ folder, paths: [from], onGone }) {
     if (path === from) return;
     const result = await change(folder, { action: "rename", from, path });
     onGone?.([from]);
-    announce(`Renamed ${nameOf([from])} to ${nameOf([path])}`, folder, [result]);
+    announce(`Renamed ${nameOf([from])} to ${nameOf([path])}`, [result]);
   }
   return html`<${NameDialog}
     title="Rename ${nameOf([from])}"
@@ -128,67 +141,119 @@ function RenameDialog({ folder, paths: [from], onGone }) {
 }
 
 /**
- * useEach changes items one by one, until one fails or the dialog is closed. Whatever was done by then can be undone.
+ * isBelow reports whether path is inside one of the directories, at any depth.
+ * @param {string} path @param {Set<string>} directories
+ */
+function isBelow(path, directories) {
+  for (let parent = parentOf(path); parent; parent = parentOf(parent)) {
+    if (directories.has(parent)) return true;
+  }
+  return false;
+}
+
+/**
+ * outermost leaves out what goes with a directory. The results of a search can include both that and its contents.
  * @param {Items} items
- * @param {(path: string) => Promise<Api.ChangeResponse>} apply
+ */
+function outermost({ folder, paths }) {
+  const all = new Set(paths);
+  return paths.filter((path) => !isBelow(path, all)).map((path) => ({ folder, path }));
+}
+
+/**
+ * useEach changes items one by one, until one fails or the dialog is closed. Whatever was done by then can be undone.
+ * @param {Items[]} groups
+ * @param {(folder: string, path: string) => Promise<Change>} apply
  * @param {(subject: string) => string} describe
  */
-function useEach({ folder, paths, onGone }, apply, describe) {
+function useEach(groups, apply, describe) {
   const [position, setPosition] = useState(0);
   const [closed] = useState(() => new AbortController());
   useEffect(() => () => closed.abort(), []);
-  // The results of a search can include both a directory and its contents, which go with it.
-  const outermost = paths.filter((path) => !paths.some((other) => isInside(path, other)));
+  const steps = groups.flatMap(outermost);
 
   async function run() {
     const results = [];
     let trouble = "";
     try {
-      for (const path of outermost) {
+      for (const { folder, path } of steps) {
         if (closed.signal.aborted) break;
         setPosition(results.length + 1);
-        results.push(await apply(path));
+        results.push(await apply(folder, path));
       }
     } catch (error) {
       if (results.length === 0) throw error;
-      trouble = `, but stopped at ${nameOf([outermost[results.length]])}: ${/** @type {Failure} */ (error).message}`;
+      trouble = `, but stopped at ${nameOf([steps[results.length].path])}: ${/** @type {Failure} */ (error).message}`;
     } finally {
       setPosition(0);
     }
-    const done = outermost.slice(0, results.length);
-    onGone?.(paths.filter((path) => done.some((gone) => path === gone || isInside(path, gone))));
-    announce(describe(nameOf(done)) + trouble, folder, results, trouble !== "");
+    const done = steps.slice(0, results.length);
+    for (const { folder, paths, onGone } of groups) {
+      const gone = new Set(done.filter((step) => step.folder === folder).map((step) => step.path));
+      onGone?.(paths.filter((path) => gone.has(path) || isBelow(path, gone)));
+    }
+    announce(describe(nameOf(done.map((step) => step.path))) + trouble, results, trouble !== "");
   }
-  const progress = html`<p class="muted" role="status">${number(position)} of ${number(outermost.length)}…</p>`;
+  const progress = html`<p class="muted" role="status">${number(position)} of ${number(steps.length)}…</p>`;
   return { run, progress: position > 1 && progress };
 }
 
-/** @param {Items} items */
-function DeleteDialog(items) {
+/** @param {{groups: Items[]}} props */
+function ReadOnlyNotices({ groups }) {
+  return groups.map(
+    ({ folder, paths }) =>
+      html`<${Notice}>${nameOf(paths)} will be left alone, because ${titleOf(folder)} is read-only.<//>`,
+  );
+}
+
+/** @param {{groups: Items[], readOnly: Items[]}} props */
+function DeleteDialog({ groups, readOnly }) {
   const { run, progress } = useEach(
-    items,
-    (path) => change(items.folder, { action: "remove", path }),
+    groups,
+    (folder, path) => change(folder, { action: "remove", path }),
     (subject) => `Deleted ${subject}`,
   );
-  return html`<${Dialog} title="Delete ${nameOf(items.paths)}?" submit="Delete" danger action=${run}>
-    <p>This deletes ${items.paths.length === 1 ? "it" : "them"} for everyone who has this folder. You can undo that.</p>
+  const paths = pathsIn(groups);
+  const where = groups.length === 1 ? "this folder" : "their folders";
+  return html`<${Dialog} title="Delete ${nameOf(paths)}?" submit="Delete" danger action=${run}>
+    <p>This deletes ${paths.length === 1 ? "it" : "them"} for everyone who has ${where}. You can undo that.</p>
+    <${ReadOnlyNotices} groups=${readOnly} />
     ${progress}
   <//>`;
 }
 
-/** @param {Items} items */
-function MoveDialog(items) {
-  const { folder } = items;
-  const [directory, setDirectory] = useState(parentOf(items.paths[0]));
-  const paths = items.paths.filter((path) => parentOf(path) !== directory);
+/**
+ * MoveDialog asks for a destination in each folder, because nothing can be moved from one folder to another.
+ * @param {{groups: Items[], readOnly: Items[]}} props
+ */
+function MoveDialog({ groups, readOnly }) {
+  const [chosen, setChosen] = useState(() => new Map(groups.map(({ folder, paths }) => [folder, parentOf(paths[0])])));
+  const destination = (/** @type {string} */ folder) => chosen.get(folder) ?? "";
+  const moving = groups.map((group) => {
+    const paths = group.paths.filter((path) => parentOf(path) !== destination(group.folder));
+    return { ...group, paths };
+  });
+  const changed = moving.filter(({ paths }) => paths.length > 0);
+  const names = changed.map(({ folder }) => nameOf([destination(folder)]) || titleOf(folder));
   const { run, progress } = useEach(
-    { ...items, paths },
-    (from) => change(folder, { action: "rename", from, path: join(directory, baseName(from)) }),
-    (subject) => `Moved ${subject} to ${nameOf([directory]) || titleOf(folder)}`,
+    changed,
+    (folder, from) => change(folder, { action: "rename", from, path: join(destination(folder), baseName(from)) }),
+    (subject) => `Moved ${subject} to ${names.join(" and ")}`,
   );
-  return html`<${Dialog} title="Move ${nameOf(items.paths)}" submit="Move here" disabled=${!paths.length} action=${run}>
-    <${DirectoryPicker} folder=${folder} value=${directory} onValue=${setDirectory} except=${items.paths} />
-    ${progress}
+  const pickers = groups.map(({ folder, paths }) => {
+    const onValue = (/** @type {string} */ path) => setChosen(new Map(chosen).set(folder, path));
+    return html`<${DirectoryPicker}
+      folder=${folder}
+      value=${destination(folder)}
+      onValue=${onValue}
+      except=${paths}
+    />`;
+  });
+  const title = `Move ${nameOf(pathsIn(groups))}`;
+  return html`<${Dialog} title=${title} submit="Move here" disabled=${changed.length === 0} action=${run}>
+    ${groups.length > 1 && html`<p>These are in ${groups.length} folders, and each stays in its own. Choose a place in each.</p>`}
+    <${ReadOnlyNotices} groups=${readOnly} />
+    ${pickers} ${progress}
   <//>`;
 }
 

@@ -11,6 +11,7 @@ import { Connect } from "../pages/connect.js";
 import { Folder } from "../pages/folder.js";
 import { Home } from "../pages/home.js";
 import { OwnDevices } from "../pages/owndevices.js";
+import { photoFolders, Photos } from "../pages/photos.js";
 import { Search } from "../pages/search.js";
 import { Shared } from "../pages/shared.js";
 import { Dialog, openDialog, Overlays } from "./actions.js";
@@ -81,6 +82,7 @@ function Page({ user, isFailing }) {
   if (!user) return !isFailing && html`<${Loading} />`;
   const folder = openableFolders().find(({ name }) => encodeURIComponent(name) === current.folder);
   if (folder) return html`<${admin.value?.Folder ?? Folder} ...${current} folder=${folder} />`;
+  if (current.page === "photos" && photoFolders(user).length > 0) return html`<${Photos} user=${user} />`;
   const offered = user.person ? personPages : pages;
   return html`<${offered.get(current.page) ?? NotFound} ...${current} user=${user} />`;
 }
@@ -114,15 +116,21 @@ function Sidebar({ user }) {
     <//>`;
   });
   const canSearch = folders.some((folder) => !folder.upload_only);
+  const hasPhotos = photoFolders(user).length > 0;
+  const shortcut = html`<a class="button quiet narrow" href="#/photos" aria-label="Photos by date">
+    <${Icon} name="image" />
+  </a>`;
   return html`<header class="sidebar ${open ? "open" : ""}">
     <div class="inline">
       <${Brand} />
+      ${hasPhotos && shortcut}
       <button class="quiet narrow" aria-label="Menu" aria-expanded=${open} onClick=${() => setOpen(!open)}>
         <${Icon} name=${open ? "x" : "menu"} />
       </button>
     </div>
     <nav aria-label="Main" onClick=${() => setOpen(false)}>
       <${NavLink} href="#/" icon="house" label="Home" />
+      ${hasPhotos && html`<${NavLink} href="#/photos" icon="image" label="Photos" />`}
       ${canSearch && html`<${NavLink} href="#/search" icon="search" label="Search" />`}
       ${user?.person && html`<${NavLink} href="#/devices" icon="smartphone" label="Devices" />`}
       ${folders.length > 0 && html`<small>Folders</small>`} ${folderLinks}

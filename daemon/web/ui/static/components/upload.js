@@ -92,7 +92,7 @@ function backupAdvice() {
   return "To make a login for it, open Lockstep on your computer, and choose Add a login on the folder's Sharing tab.";
 }
 
-function PhotoBackup() {
+export function PhotoBackup() {
   return html`<${Dialog} title="Back up photos">
     <p>
       A web page cannot back up photos in the background. It uploads only what you choose, and only while it is open.

@@ -77,11 +77,11 @@ function Editor({ start, write }) {
     if (result.conflict) {
       refresh();
       setConflict(encodeURIComponent(result.name ?? ""));
-      if (!area.current) announce(`Someone else changed ${name} too. Both versions are kept`, folder, [], true);
+      if (!area.current) announce(`Someone else changed ${name} too. Both versions are kept`, [], true);
       return;
     }
     const address = await addressOfSaved(folder, path, result.name ?? "");
-    announce(`Saved ${name}`, folder, [result]);
+    announce(`Saved ${name}`, [result]);
     if (area.current) location.replace(address);
   });
   const cancel = () => (needsSaving(edited) ? openDialog(DiscardDialog, { draft: start, leave }) : leave());

@@ -1,14 +1,16 @@
 // A directory's files, now or at an earlier time.
-import { Button, openDialog } from "../components/actions.js";
+import { openDialog } from "../components/actions.js";
 import { Card, Empty, Icon, Loaded, Notice, Sentence } from "../components/basic.js";
 import { BatchDialog } from "../components/batch.js";
 import {
+  Commands,
   EntryRow,
   EntryTable,
   iconOf,
   labelWithin,
   ListingNote,
   ListingPager,
+  pathsBetween,
   SelectionBar,
   useSearch,
   useSelection,
@@ -101,7 +103,7 @@ function useDirectory({ folder, path, query }) {
     /** The revision of a past listing, which is 0 until it is known. */
     rev: isPast ? (pages.data?.revision ?? 0) : undefined,
     view: view ?? (pages.data?.mostlyPhotos ? "grid" : "list"),
-    selection: useSelection(JSON.stringify(wanted)),
+    selection: useSelection(JSON.stringify(wanted), (start, end) => pathsBetween(entries, start, end)),
     notHere: admin.value?.useNotHere(folder.name, currentPaths) ?? new Set(),
     /** @param {import("../lib/router.js").NewQuery} changes */
     show: (changes) => navigate(folderURL(folder.name, "files", path, { ...query, ...changes })),
@@ -119,7 +121,7 @@ export function Files(props) {
     <${Card}>
       <${Toolbar} ...${directory} />
       <${ListingNote} pages=${pages} />
-      <div class=${selection.paths.length > 0 ? "" : "unselected"}>
+      <div class=${selection.paths.length > 0 ? "selecting" : "unselected"}>
         <${Loaded} from=${pages}>${() => html`<${Entries} ...${directory} />`}<//>
       </div>
       <${ListingPager} pages=${pages} />
@@ -222,7 +224,7 @@ function present({ folder, path: parent, query, rev, selection, notHere }, entry
   const path = pathOf(entry);
   const label = labelWithin(parent, path);
   const actions = [
-    { label: "Select", icon: "circle-check", action: () => selection.select(path) },
+    { label: "Select", icon: "circle-check", action: () => selection.select([path]) },
     ...actionsOn({ folder, path, rev }, entry, selection.deselect),
   ];
   const isDirectory = entry.kind === "directory";
@@ -232,13 +234,14 @@ function present({ folder, path: parent, query, rev, selection, notHere }, entry
     label,
     href: isDirectory ? folderURL(folder.name, "files", path, query) : folderURL(folder.name, "view", path, { rev }),
     select: selection.checkbox(`Select ${label}`, [path]),
+    gestures: selection.gestures(path),
     menu: html`<${Menu} subject=${label} items=${actions} />`,
     notHere: notHere.has(path) && !notHere.has(parent), // Otherwise a notice says it.
   };
 }
 
 /** @param {ReturnType<typeof present> & {directory: Directory, index: number}} props */
-function Tile({ entry, path, label, href, select, menu, notHere, directory, index }) {
+function Tile({ entry, path, label, href, select, gestures, menu, notHere, directory, index }) {
   const { folder, request, pages } = directory;
   const page = pages.data;
   if (!page) return null;
@@ -253,7 +256,7 @@ function Tile({ entry, path, label, href, select, menu, notHere, directory, inde
           ><span class="picture"><${Icon} name=${iconOf(entry)} /></span>${caption}</a
         >`
       : html`<button onClick=${open}><${Thumbnail} key=${entry.content} version=${version} />${caption}</button>`;
-  return html`<li title=${label}>${content}${select}${menu}</li>`;
+  return html`<li title=${label} ...${gestures}>${content}${select}${menu}</li>`;
 }
 
 /** @param {Directory} directory */
@@ -270,14 +273,7 @@ function Selected(directory) {
     canRestore(folder.name) && goBack,
     ...(canChange(directory) ? rearrangements({ ...items, onGone: selection.deselect }) : []),
   ];
-  const buttons = actions.map(
-    (item) =>
-      item &&
-      html`<${Button} key=${item.label} aria-label="${item.label} selected" icon=${item.icon} action=${item.action}
-        >${item.label}<//
-      >`,
-  );
   return html`<${SelectionBar} selection=${selection} all=${view === "grid" && selection.pageCheckbox(entries)}>
-    <div class="inline commands">${buttons}</div>
+    <${Commands} actions=${actions} />
   <//>`;
 }
