@@ -7,6 +7,19 @@ let press = "none";
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let timer;
 
+// Lifting the finger can click. By then something else may be under it, such as the bar of the new selection.
+addEventListener("click", swallowAfterHold, { capture: true });
+addEventListener("pointerdown", () => (press = "none"), { capture: true });
+
+/** @param {MouseEvent} event */
+function swallowAfterHold(event) {
+  const isFromKeyboard = event.detail === 0;
+  if (press !== "held" || isFromKeyboard) return;
+  press = "none";
+  event.preventDefault();
+  event.stopPropagation();
+}
+
 /**
  * onLongPress returns the listeners for an element. A long press calls action instead of clicking, dragging or opening
  * the browser's menu. A mouse is not affected.
@@ -33,17 +46,13 @@ export function onLongPress(action) {
     /** @param {PointerEvent} event */
     onPointerDown(event) {
       clearTimeout(timer);
-      press = event.pointerType !== "mouse" && event.isPrimary ? "waiting" : "none";
+      if (event.pointerType === "mouse" || !event.isPrimary) return;
+      press = "waiting";
       timer = setTimeout(hold, HOLD_MS, event);
     },
     onPointerUp: release,
     onPointerCancel: release, // The finger has begun to scroll.
     onContextMenu: replaceDefault,
     onDragStart: replaceDefault,
-    /** @param {TouchEvent} event */
-    onTouchEnd(event) {
-      if (press === "held" && event.cancelable) event.preventDefault();
-      press = "none";
-    },
   };
 }
