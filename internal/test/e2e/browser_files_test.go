@@ -48,7 +48,7 @@ func TestBrowserFiles(t *testing.T) {
 	u.expectZip(folderName+".zip", 4, "notes/old/todo.txt", "pack")
 
 	// A directory of photos opens as a grid, and the viewer crosses its pages.
-	u.click("Files", "photos")
+	u.click("Clear", "Files", "photos")
 	u.see("Page 1 of 2")
 	u.until("thumbnails", `() => [...document.querySelectorAll(".photos img")].filter((img) => img.naturalWidth).length >= 18`)
 	u.audit("photos")
