@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 )
@@ -39,5 +40,15 @@ func TestWatchdogTimeout(t *testing.T) {
 		if got := watchdogTimeout(func(k string) string { return env[k] }); got != c.want {
 			t.Errorf("%+v: got %s", c, got)
 		}
+	}
+}
+
+// By default systemd stops a whole service when the kernel kills any of its processes for lack of memory. A server would
+// then restart, decode the same file, and be stopped again.
+func TestUnitOutlivesADecoderThatRunsOutOfMemory(t *testing.T) {
+	t.Parallel()
+	unit, err := RenderUnit(t.TempDir(), System, "")
+	if !strings.Contains(unit, "\nOOMPolicy=continue\n") {
+		t.Errorf("got %v:\n%s", err, unit)
 	}
 }

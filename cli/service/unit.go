@@ -37,6 +37,8 @@ User={{.User}}
 {{- end}}
 Restart=on-failure
 RestartSec=5
+# Keep running if the kernel kills a decoder of photos for lack of memory.
+OOMPolicy=continue
 # Startup may replay a long log, and shutdown first hands over leadership.
 TimeoutStartSec=15min
 TimeoutStopSec=30
