@@ -190,8 +190,6 @@ func (c *Cache) Taken(ctx context.Context, image Image) (time.Time, error) {
 	if text, ok := c.lookUp(dateName(image), image.Store); ok { // An earlier turn was for the same image.
 		return parseDate(string(text)), nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, fetchTime)
-	defer cancel()
 	date, err := takenOf(ctx, image)
 	if err != nil {
 		return time.Time{}, err

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"image"
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -89,5 +91,24 @@ func TestTooLargeIsRememberedUntilARestart(t *testing.T) {
 		if _, err := step.cache.Get(t.Context(), image, Small); !errors.Is(err, ErrNone) || (read > 0) != step.reads {
 			t.Errorf("step %d has read %d bytes: %v", i, read, err)
 		}
+	}
+}
+
+// A server decodes strangers' files in the background, and tries them again after a restart.
+func TestAPanicCostsOnlyItsOwnResult(t *testing.T) {
+	const signature = "a format whose decoder has a bug"
+	image.RegisterFormat("faulty", signature, nil, func(io.Reader) (image.Config, error) { panic("bug") })
+	cache := NewCache()
+	faulty := imageOf("faulty", []byte(signature))
+	faulty.Store = mapStore{}
+	for range cap(cache.builtin) + 1 { // No place may stay taken.
+		faulty.Content += "+"
+		if _, err := cache.Get(t.Context(), faulty, Small); !errors.Is(err, ErrNone) || !cache.Has(faulty, Small) {
+			t.Errorf("no refusal was stored: %v", err)
+		}
+	}
+	faulty.Read = func(context.Context, int64, int64) ([]byte, error) { panic("bug") }
+	if taken, err := ReadTaken(t.Context(), faulty); err != nil || !taken.IsZero() {
+		t.Errorf("got %v, %v", taken, err)
 	}
 }

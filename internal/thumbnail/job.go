@@ -50,7 +50,13 @@ type job struct {
 }
 
 // run returns the upright picture. An error that may pass is a readError, or wraps ErrTryLater or ErrTooLarge.
-func (j job) run(ctx context.Context) (*image.RGBA, error) {
+func (j job) run(ctx context.Context) (_ *image.RGBA, err error) {
+	// A file that finds a bug in a parser must not end the daemon. A server would try the same file after each restart.
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("the decoder has failed: %v", cause)
+		}
+	}()
 	blocks := newBlockReader(ctx, j.image)
 	blocks.maxBlocks = maxIndexBlocks
 	file := io.NewSectionReader(blocks, 0, j.image.Size)

@@ -42,8 +42,8 @@ func ReadDates[Photo any](ctx context.Context, photos []Photo, read func(context
 }
 
 // ReadTaken returns when a photo or video was taken, or zero if it does not say. It reads little of the file, and
-// fails only if image.Read does. The camera's clock counts as local time, because few cameras record a zone, and
-// their photos must mix with those of phones. It is safe for concurrent use.
+// fails only if image.Read does, which gets a minute. The camera's clock counts as local time, because few cameras
+// record a zone, and their photos must mix with those of phones. It is safe for concurrent use.
 func ReadTaken(ctx context.Context, image Image) (time.Time, error) {
 	date, err := takenOf(ctx, image)
 	if err != nil {
@@ -54,6 +54,9 @@ func ReadTaken(ctx context.Context, image Image) (time.Time, error) {
 
 // takenOf returns the text that parseDate takes.
 func takenOf(ctx context.Context, image Image) (outcome, error) {
+	defer func() { _ = recover() }() // As in job.run. A file that finds a bug in a parser has no date.
+	ctx, cancel := context.WithTimeout(ctx, fetchTime)
+	defer cancel()
 	blocks := newBlockReader(ctx, image)
 	file := io.NewSectionReader(blocks, 0, image.Size)
 	kind := formatOf(file)

@@ -90,6 +90,19 @@ func TestAFailedReadIsNotAMissingDate(t *testing.T) {
 	}
 }
 
+// A source that sends a byte now and then never counts as silent.
+func TestReadTakenGivesUpOnASlowSource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stalled := Image{Size: 1, Read: func(ctx context.Context, _, _ int64) ([]byte, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}}
+		if _, err := ReadTaken(t.Context(), stalled); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
 func TestReadDatesGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := func(context.Context, int) error {
