@@ -21,6 +21,8 @@ const (
 	scanPause = 500 * time.Millisecond
 	// saveDelay is how long a change to an album may stay unsaved. A crash only makes that much work be done again.
 	saveDelay = time.Minute
+	// After turnTime, a folder starts no more work until the others have had their turn. A crafted file can take minutes.
+	turnTime = 5 * time.Second
 	// A photo whose work has failed is tried again after firstRetry, and then after twice as long each time.
 	firstRetry   = 2 * time.Second
 	maxDoublings = 13 // about four hours
@@ -41,7 +43,7 @@ func (w wakeUp) send() {
 // A task is one kind of background work, which takes photos at the stages from first to last to a later one.
 type task struct {
 	first, last stage
-	// batch is how many photos of one folder get their turn before the next folder's, and before newer ones are looked for.
+	// batch is the most photos of one folder that get their turn before the next folder's, and before newer ones are looked for.
 	batch int
 	// atOnce is how many photos are worked on at a time.
 	atOnce    int
@@ -138,17 +140,11 @@ func (p *Photos) scanOne(ctx context.Context, a *album, purges uint64) error {
 // work does a task for every photo that is due, and then waits until there are more.
 func (p *Photos) work(ctx context.Context, t task) {
 	for ctx.Err() == nil {
-		jobs, next := p.due(t)
-		var group errgroup.Group
-		group.SetLimit(t.atOnce)
-		for _, j := range jobs {
-			group.Go(func() error {
-				p.attempt(ctx, t, j)
-				return nil
-			})
+		batches, next := p.due(t)
+		for _, jobs := range batches {
+			p.takeTurn(ctx, t, jobs)
 		}
-		_ = group.Wait() // No attempt returns an error.
-		if len(jobs) > 0 {
+		if len(batches) > 0 {
 			p.wakeThumbnailer.send()
 			p.wakeSaver.send()
 			continue
@@ -165,19 +161,37 @@ func (p *Photos) work(ctx context.Context, t task) {
 	}
 }
 
-// due is album.due for all albums.
-func (p *Photos) due(t task) (jobs []job, next time.Time) {
+// takeTurn attempts those of a folder's jobs that can start within turnTime. The others stay due.
+func (p *Photos) takeTurn(ctx context.Context, t task, jobs []job) {
+	start := time.Now()
+	var group errgroup.Group
+	group.SetLimit(t.atOnce)
+	for _, j := range jobs {
+		group.Go(func() error {
+			if time.Since(start) < turnTime {
+				p.attempt(ctx, t, j)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // No attempt returns an error.
+}
+
+// due is album.due for all albums. It returns a batch for each album that has jobs.
+func (p *Photos) due(t task) (batches [][]job, next time.Time) {
 	if !t.isEnabled() {
 		return nil, next
 	}
 	for _, a := range p.followed() {
 		own, ownNext := a.due(t.first, t.last, time.Now(), t.batch)
-		jobs = append(jobs, own...)
+		if len(own) > 0 {
+			batches = append(batches, own)
+		}
 		if !ownNext.IsZero() && isBeforeOrFirst(ownNext, next) {
 			next = ownNext
 		}
 	}
-	return jobs, next
+	return batches, next
 }
 
 // isBeforeOrFirst reports whether t is before the earliest time so far, which is zero if there has been none.
