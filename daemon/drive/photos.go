@@ -30,7 +30,7 @@ func (r *Reader) Photo(ctx context.Context, req api.DrivePhotoRequest) (api.Driv
 	return r.PhotoFor(ctx, "", f.ID, req.File, req.Want)
 }
 
-// PhotoFor returns a part of a photo, and keeps it in the read cache. The owner names the share that asks, or is
+// PhotoFor returns a part of a photo, and keeps it in the read cache. The owner says who asks, or is
 // empty. Each has its own turn. It fails like ReadTo.
 func (r *Reader) PhotoFor(ctx context.Context, owner string, f id.Folder, file api.DriveEntry, want api.PhotoPart,
 ) (photo api.DrivePhoto, err error) {
@@ -64,8 +64,8 @@ func (r *Reader) ReadTaken(ctx context.Context, f id.Folder, file entry.Version)
 	return thumbnail.ReadTaken(ctx, image)
 }
 
-// PrepareThumbnail makes a file's thumbnail at a low priority, unless the read cache has it. It returns nil if the file
-// can have none, and an error if another attempt may succeed.
+// PrepareThumbnail makes a file's thumbnail at a low priority, unless the read cache has it. It returns an error if the
+// file could not be read. A file that crashes or hangs a decoder is not worth another attempt, until somebody looks at it.
 func (r *Reader) PrepareThumbnail(ctx context.Context, f id.Folder, file entry.Version) error {
 	image, err := r.imageOf(backgroundOwner, f, EntryOf(file), api.PhotoThumbnail)
 	if err != nil || r.photos.Has(image, thumbnail.Small) {
@@ -77,7 +77,7 @@ func (r *Reader) PrepareThumbnail(ctx context.Context, f id.Folder, file entry.V
 		return ondemand.ErrUnavailable
 	}
 	_, err = r.photos.Get(ctx, image, thumbnail.Small)
-	if errors.Is(err, thumbnail.ErrNone) && !errors.Is(err, thumbnail.ErrTryLater) {
+	if errors.Is(err, thumbnail.ErrNone) {
 		return nil
 	}
 	return err

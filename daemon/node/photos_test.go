@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	hostiledecoder "github.com/lockstep-sync/lockstep/internal/test/hostile"
 	"github.com/lockstep-sync/lockstep/internal/test/testphoto"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // photoFixture has a node with the folder docs.
@@ -199,6 +201,24 @@ func TestServerMakesThumbnailsUnasked(t *testing.T) {
 	photo, err := f.n.reader.Photo(f.ctx, api.DrivePhotoRequest{Folder: "docs", File: file, Want: api.PhotoThumbnail})
 	if files := f.cached(); err != nil || len(photo.Thumbnail) == 0 || len(files) != 2 {
 		t.Errorf("a request gets %d bytes, and leaves %q in the cache: %v", len(photo.Thumbnail), files, err)
+	}
+}
+
+// Otherwise a stranger's files could keep a server busy forever, and try an exploit until it works.
+func TestServerDoesNotRetryAFileThatCrashesADecoder(t *testing.T) {
+	t.Setenv("PATH", filepath.Dir(hostiledecoder.Decoder(t)))
+	f := photoFixture{newHostFixture(t)}
+	const content = "\xff\xd8crash"
+	f.change("docs", saveOf("a.jpg", content), content)
+
+	v := f.n.machine.View()
+	defer v.Close()
+	folders, err := v.Folders()
+	f.must(err)
+	tree := v.In(folders[0].ID).Entries()
+	file, _ := tree.Child(entry.Location{Parent: entry.Root, Name: "a.jpg"})
+	if err := f.n.reader.PrepareThumbnail(f.ctx, folders[0].ID, tree.Head(file)); err != nil {
+		t.Errorf("the catalog is told to try again: %v", err)
 	}
 }
 
