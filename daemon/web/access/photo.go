@@ -1,11 +1,14 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Photo returns a part of the current version of a photo, and that version.
@@ -39,9 +42,18 @@ func (a *Access) photoOf(ctx context.Context, file api.DriveEntry, want api.Phot
 	if a.share.UploadOnly {
 		return api.DrivePhoto{}, errNoDownload
 	}
-	photo, err := a.shares.opts.Reader.PhotoFor(ctx, fmt.Sprint(a.share.ID), a.share.Folder, file, want)
+	photo, err := a.shares.opts.Reader.PhotoFor(ctx, turnOf(a.share), a.share.Folder, file, want)
 	if a.HasEnded() { // It may have waited long for its turn.
 		return api.DrivePhoto{}, ErrEnded
 	}
 	return photo, err
+}
+
+// turnOf names the queue in which a share waits for a decoder. All links of one person or device share a queue. Otherwise
+// anyone who can make links could take all turns, with files that are slow to decode.
+func turnOf(share meta.Share) string {
+	if share.Kind != command.ShareLink {
+		return fmt.Sprint(share.ID)
+	}
+	return fmt.Sprint("links of ", cmp.Or(share.Person, share.Maker, share.ID))
 }
