@@ -101,6 +101,8 @@ var ownFolderProbes = []probe{
 	apiProbe("change", onlyOwner, `{"folder": "$folder", "action": "rename", "from": "made", "path": "renamed"}`),
 	apiProbe("change", onlyOwner, `{"folder": "$folder", "action": "remove", "path": "renamed"}`),
 	apiProbe("change", onlyOwner, `{"folder": "$folder", "action": "save", "path": "saved", "text": "x"}`),
+	apiProbe("move", onlyOwner, `{"from_folder": "$folder", "from": "saved", "folder": "docs", "path": "given"}`),
+	apiProbe("move", onlyOwner, `{"from_folder": "docs", "from": "given", "folder": "$folder", "path": "taken"}`),
 	apiProbe("undo", onlyOwner, `{"target": {"folder": "$folder"}, "rev": {"kind": "head"}}`),
 	apiProbe("undelete", onlyOwner, `{"target": {"folder": "$folder", "rel": "dir/deleted"}}`),
 	apiProbe("rollback", onlyOwner, `{"target": {"folder": "$folder"}, "rev": {"kind": "head", "back": 1}}`),

@@ -3636,6 +3636,57 @@ components:
           type: string
           x-omitempty: true
       type: object
+    MoveRequest:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        from:
+          description: A file.
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+        from_folder:
+          type: string
+        path:
+          description: It must be free, and its directory must exist.
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+      required:
+        - from_folder
+        - from
+        - folder
+        - path
+      type: object
+    MoveResponse:
+      additionalProperties: false
+      properties:
+        copy:
+          description: The revision of folder. Undo it only once the original is back.
+          format: int64
+          minimum: 0
+          type: integer
+        removal:
+          description: The revision of from_folder. Undo it first.
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
     NodeRemoveRequest:
       additionalProperties: false
       properties:
@@ -8442,6 +8493,29 @@ paths:
       security:
         - {}
       summary: Exchange a one-time code, or a login's name and password, for a token
+  /api/v1/move:
+    post:
+      operationId: move
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/MoveRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/MoveResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Move a file to another folder
   /api/v1/node/rm:
     post:
       operationId: node-rm

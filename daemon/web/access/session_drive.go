@@ -217,6 +217,14 @@ func (o driveOperations) change(ctx context.Context, r api.DriveChange, data io.
 		change.From = r.From
 	case api.DriveRemove:
 		change.Recursive = r.Recursive
+		if r.Base != nil {
+			// If the base is pruned or out of reach, the client has seen no file, and none is removed.
+			seen, err := a.describeVersion(*r.Base)
+			if err != nil {
+				return api.DriveEntry{}, err
+			}
+			change.Base = &seen
+		}
 	default:
 		return api.DriveEntry{}, errForbidden
 	}

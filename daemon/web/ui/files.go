@@ -29,6 +29,7 @@ func (h filesAPI) register(web huma.API) {
 	post(web, "taken", "Get the date on which a photo or video was taken", h.taken)
 	post(web, "compare", "Compare two versions line by line", h.compare)
 	post(web, "change", "Create a directory, rename or remove a path, or save a text", h.change, withSavedText)
+	post(web, "move", "Move a file to another folder", h.move)
 	post(web, "qr", "Draw a text as a QR code", drawQR)
 	post(web, "upload-check", "Find out which files an upload would replace", h.checkUpload)
 	describeUploads(web)

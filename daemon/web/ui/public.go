@@ -144,7 +144,7 @@ func activityOf(r *http.Request) gateway.Activity {
 	switch {
 	case name == "zip":
 		return gateway.AppZips
-	case name == "content", name == "uploads":
+	case name == "content", name == "uploads", name == "move":
 		return gateway.AppTransfers
 	case name == "compare", name == "zip-link", r.ContentLength < 0, r.ContentLength > smallBody:
 		return gateway.AppLargeCalls

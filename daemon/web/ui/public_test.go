@@ -15,7 +15,7 @@ func TestPublicRoutes(t *testing.T) {
 	const (
 		wantOpen    = "content/{ticket} login pair site zip/{ticket}"
 		wantGuarded = "alerts/dismiss browse change compare connect/approve connect/show device/add device/rm devices " +
-			"find link log photos/days photos/list qr recent rollback session share/link share/rm share/set shares show " +
+			"find link log move photos/days photos/list qr recent rollback session share/link share/rm share/set shares show " +
 			"taken thumbnail undelete undo upload-check uploads/ zip-link"
 	)
 	var open, guarded []string

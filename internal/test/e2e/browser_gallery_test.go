@@ -221,7 +221,7 @@ func TestBrowserGallerySelectsByTouch(t *testing.T) {
 
 	// The selection is in two folders.
 	phone.click("Move selected")
-	phone.see("each stays in its own")
+	phone.see("Move to")
 	phone.auditGallery("gallery-move")
 	phone.click("Cancel", "Delete selected", "Delete")
 	phone.seeTiles("a.jpg,c.jpg,e.jpg")
@@ -243,6 +243,47 @@ func TestBrowserGallerySelectsByTouch(t *testing.T) {
 		phone.see("2 selected")
 		phone.seeNoViewer()
 	}
+}
+
+// moveTo moves the selection to the top of a folder, or to a directory there.
+func (a appTest) moveTo(folder string, directories ...string) {
+	a.t.Helper()
+	a.click("Move selected")
+	a.see("Move to")
+	a.call(`(folder) => {
+		const choice = document.querySelector("dialog select");
+		choice.value = folder;
+		choice.dispatchEvent(new Event("input"));
+	}`, folder)
+	a.until("the folder", `(folder) => document.querySelector("dialog strong").textContent === folder`, folder)
+	a.click(append(directories, "Move here")...)
+}
+
+func TestBrowserGalleryMovesToAnotherFolder(t *testing.T) {
+	phone := samsPhone(t, "--write")
+	photo := photoTaken(t, "2024-06-01 18:00:00")
+	own := phone.call(`() => document.querySelector("nav a[href^='#/folders/']").hash.split("/")[2]`)
+	phone.holdToSelect("own.jpg")
+	phone.moveTo(folderName, "trip")
+	phone.see("Moved own.jpg to trip")
+	phone.expect("trip/own.jpg", photo)
+	phone.seeTiles("a.jpg,b.jpg,c.jpg,own.jpg,d.jpg,e.jpg")
+	phone.click("Undo")
+	phone.see("The change was undone")
+	phone.expectGone("trip/own.jpg")
+
+	// Undo keeps the copy if the original cannot come back.
+	phone.reloadAt("#/folders/" + own + "/files")
+	phone.holdToSelect("own.jpg")
+	phone.moveTo(folderName)
+	phone.see("Moved own.jpg")
+	phone.call(`(folder) => { // An upload would replace the message that offers Undo.
+		import("./lib/api.js").then(({ call }) => call("change", { folder, action: "save", path: "own.jpg", text: "other" }));
+	}`, own)
+	phone.see("5 B")
+	phone.click("Undo")
+	phone.see("Left 1 item alone")
+	phone.expect("own.jpg", photo)
 }
 
 func TestBrowserGalleryWithReadOnlyFolder(t *testing.T) {

@@ -115,6 +115,28 @@ func TestFilesAPIOrganizes(t *testing.T) {
 	})
 }
 
+func TestFilesAPIMovesBetweenFolders(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx, _, n, w := startWebAPI(t)
+	lockstep(t, ctx, n, 0, "folder", "add", t.TempDir(), "--name", "family")
+	film := strings.Repeat("0123456789", 500_000)
+	writeFile(t, n, "film", []byte(film))
+	writeFile(t, n, "other", []byte(film))
+	lockstep(t, ctx, n, 0, "wait")
+
+	const request = `{"from_folder":"docs","from":%q,"folder":"family","path":"film"}`
+	moved := decode[struct{ Removal, Copy uint64 }](t, w.call(200, "move", fmt.Sprintf(request, "film")))
+	w.call(422, "move", fmt.Sprintf(request, "other"), "drive_exists")
+	w.expectListing("", "other")
+	w.call(200, "browse", `{"target":{"folder":"family"}}`, `"size":5000000`)
+
+	w.undoChange(changeResult{Revision: moved.Removal})
+	w.call(200, "undo", fmt.Sprintf(`{"target":{"folder":"family"},"rev":{"kind":"number","number":%d}}`, moved.Copy))
+	w.expectContent("film", film)
+	w.call(200, "browse", `{"target":{"folder":"family"}}`, `"total":0,`)
+}
+
 func TestFilesAPIOrganizesWithoutQuorum(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()

@@ -66,6 +66,8 @@ export function actionsOn(place, entry, onGone) {
     isEditable && { label: "Edit", icon: "file-text", action: edit },
     hasVersions && { label: "Versions", icon: "clock", action: showVersions },
     isRestorable && { label: "Restore", icon: "rotate-ccw", action: restore },
-    ...(canChange(place) ? rearrangements({ folder: folder.name, paths: [path], onGone }) : []),
+    ...(canChange(place)
+      ? rearrangements({ folder: folder.name, paths: [path], onlyFiles: !isDirectory, onGone })
+      : []),
   ];
 }

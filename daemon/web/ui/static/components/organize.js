@@ -4,7 +4,7 @@ import { count, number } from "../lib/format.js";
 import { useListing } from "../lib/listing.js";
 import { baseName, decode, display, join, parentOf, pathOf, revision, target } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
-import { folderNamed, refresh, titleOf } from "../lib/session.js";
+import { folderNamed, refresh, session, titleOf } from "../lib/session.js";
 import { html, useEffect, useLayoutEffect, useRef, useState } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { Field, Icon, Loaded, Notice, Pager } from "./basic.js";
@@ -15,10 +15,16 @@ import { Field, Icon, Loaded, Notice, Pager } from "./basic.js";
  * @typedef {object} Items
  * @property {string} folder
  * @property {string[]} paths
+ * @property {boolean} [onlyFiles] is set if none of them can be a directory
  * @property {(paths: string[]) => void} [onGone] receives those that are no longer where they were
  */
 
 /** @typedef {Api.ChangeResponse & {folder: string}} Change */
+
+/**
+ * Undoable is a revision of a folder. If it has removed a file that moved to another folder, copy has added it there.
+ * @typedef {{folder: string, revision: number, copy?: Undoable}} Undoable
+ */
 
 /**
  * change makes one change. Its paths are percent-encoded.
@@ -33,8 +39,20 @@ export async function change(folder, { path, from, ...rest }) {
 }
 
 /**
+ * move takes an item to a path in any folder. Only a file can leave its own.
+ * @param {string} fromFolder @param {string} from @param {string} folder @param {string} path
+ * @returns {Promise<Undoable>}
+ */
+async function move(fromFolder, from, folder, path) {
+  if (fromFolder === folder) return change(folder, { action: "rename", from, path });
+  const paths = { from: target(fromFolder, from).rel, path: target(folder, path).rel };
+  const { removal, copy } = await call("move", { from_folder: fromFolder, folder, ...paths });
+  return { folder: fromFolder, revision: removal, copy: { folder, revision: copy } };
+}
+
+/**
  * announce reports finished changes, and offers to take them back.
- * @param {string} text @param {Change[]} results
+ * @param {string} text @param {Undoable[]} results
  */
 export function announce(text, results, failed = false) {
   const revisions = results.filter((result) => result.revision);
@@ -47,6 +65,9 @@ export function announce(text, results, failed = false) {
         const { result } = await call("undo", { target: target(last.folder), rev: revision(last.revision) });
         skipped += result.skipped ?? 0;
         revisions.pop();
+        // Unless the original is back, its copy is the only one, and must stay.
+        if (last.copy?.revision && result.changes > 0) revisions.push(last.copy);
+        else if (last.copy && !result.skipped) skipped++;
       }
       if (skipped > 0) notify(`Left ${count(skipped, "item")} alone, because of later changes`, { failed: true });
       else notify("The change was undone");
@@ -163,7 +184,7 @@ function outermost({ folder, paths }) {
 /**
  * useEach changes items one by one, until one fails or the dialog is closed. Whatever was done by then can be undone.
  * @param {Items[]} groups
- * @param {(folder: string, path: string) => Promise<Change>} apply
+ * @param {(folder: string, path: string) => Promise<Undoable>} apply
  * @param {(subject: string) => string} describe
  */
 function useEach(groups, apply, describe) {
@@ -223,37 +244,44 @@ function DeleteDialog({ groups, readOnly }) {
 }
 
 /**
- * MoveDialog asks for a destination in each folder, because nothing can be moved from one folder to another.
+ * MoveDialog asks for one destination, in any folder that the user may change.
  * @param {{groups: Items[], readOnly: Items[]}} props
  */
 function MoveDialog({ groups, readOnly }) {
-  const [chosen, setChosen] = useState(() => new Map(groups.map(({ folder, paths }) => [folder, parentOf(paths[0])])));
-  const destination = (/** @type {string} */ folder) => chosen.get(folder) ?? "";
+  const [to, setTo] = useState({ folder: groups[0].folder, directory: parentOf(groups[0].paths[0]) });
   const moving = groups.map((group) => {
-    const paths = group.paths.filter((path) => parentOf(path) !== destination(group.folder));
+    const paths = group.paths.filter((path) => group.folder !== to.folder || parentOf(path) !== to.directory);
     return { ...group, paths };
   });
   const changed = moving.filter(({ paths }) => paths.length > 0);
-  const names = changed.map(({ folder }) => nameOf([destination(folder)]) || titleOf(folder));
   const { run, progress } = useEach(
     changed,
-    (folder, from) => change(folder, { action: "rename", from, path: join(destination(folder), baseName(from)) }),
-    (subject) => `Moved ${subject} to ${names.join(" and ")}`,
+    (folder, from) => move(folder, from, to.folder, join(to.directory, baseName(from))),
+    (subject) => `Moved ${subject} to ${nameOf([to.directory]) || titleOf(to.folder)}`,
   );
-  const pickers = groups.map(({ folder, paths }) => {
-    const onValue = (/** @type {string} */ path) => setChosen(new Map(chosen).set(folder, path));
-    return html`<${DirectoryPicker}
-      folder=${folder}
-      value=${destination(folder)}
-      onValue=${onValue}
-      except=${paths}
-    />`;
-  });
+  const writable = (session.value?.folders ?? []).filter(({ write }) => write).map(({ name }) => name);
+  // The items may be in a private folder, which the session does not list.
+  const folders = [...new Set([...writable, ...groups.map(({ folder }) => folder)])];
+  const mayStrandDirectory = groups.some(({ folder, onlyFiles }) => folder !== to.folder && !onlyFiles);
+  const folderChoice = html`<${Field}
+    label="Move to"
+    options=${Object.fromEntries(folders.map((name) => [name, titleOf(name)]))}
+    value=${to.folder}
+    onValue=${(/** @type {string} */ folder) => setTo({ folder, directory: "" })}
+    help=${mayStrandDirectory ? `Only files can go there. Folders move only within ${titleOf(groups[0].folder)}.` : undefined}
+  />`;
   const title = `Move ${nameOf(pathsIn(groups))}`;
   return html`<${Dialog} title=${title} submit="Move here" disabled=${changed.length === 0} action=${run}>
-    ${groups.length > 1 && html`<p>These are in ${groups.length} folders, and each stays in its own. Choose a place in each.</p>`}
     <${ReadOnlyNotices} groups=${readOnly} />
-    ${pickers} ${progress}
+    ${folders.length > 1 && folderChoice}
+    <${DirectoryPicker}
+      key=${to.folder}
+      folder=${to.folder}
+      value=${to.directory}
+      onValue=${(/** @type {string} */ directory) => setTo({ ...to, directory })}
+      except=${groups.find(({ folder }) => folder === to.folder)?.paths}
+    />
+    ${progress}
   <//>`;
 }
 

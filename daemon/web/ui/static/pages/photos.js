@@ -195,6 +195,7 @@ function byFolder(selection) {
   return [...folders].map(([folder, keys]) => ({
     folder,
     paths: [...keys.keys()],
+    onlyFiles: true,
     onGone: (/** @type {string[]} */ gone) => selection.deselect(gone.map((path) => keys.get(path) ?? "")),
   }));
 }
