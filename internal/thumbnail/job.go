@@ -128,6 +128,11 @@ func (j job) runVips(ctx context.Context, part span) (*image.RGBA, error) {
 		return nil, err
 	}
 	defer input.Close()
+	if formatOf(input) == formatHEIF {
+		if err := detachSharedMetadata(input); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrTryLater, err)
+		}
+	}
 	args := fmt.Sprintf("thumbnail_source [descriptor=0] .ppm[background=255,strip] %d --size down", j.size)
 	if hasColorProfile(input) { // Otherwise these options would shift the colors, or fail for a gray photo.
 		args += " --import-profile srgb --export-profile srgb"

@@ -320,3 +320,21 @@ func FuzzParsePPM(f *testing.F) {
 		_, _ = parsePPM(data, Small) // must not panic
 	})
 }
+
+// The sample comes from an iPhone 15 Pro with iOS 26. It is part of a module that Lockstep depends on.
+func TestPhotoFromRecentIPhone(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	need(t, "vips")
+	module, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", "github.com/bep/imagemeta").Output()
+	must(t, err)
+	data, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(module)), "testdata", "images", "iphone.heic"))
+	must(t, err)
+
+	small, err := NewCache().Get(t.Context(), imageOf("iphone", data), Small)
+	must(t, err)
+	got, err := jpeg.DecodeConfig(bytes.NewReader(small))
+	must(t, err)
+	if got.Width != 400 || got.Height != 300 {
+		t.Errorf("got %d by %d pixels, want 400 by 300", got.Width, got.Height)
+	}
+}
