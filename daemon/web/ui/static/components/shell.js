@@ -118,7 +118,7 @@ function Sidebar({ user }) {
   const canSearch = folders.some((folder) => !folder.upload_only);
   const hasPhotos = photoFolders(user).length > 0;
   const shortcut = html`<a class="button quiet narrow" href="#/photos" aria-label="Photos by date">
-    <${Icon} name="image" />
+    <${Icon} name="image" /> Photos
   </a>`;
   return html`<header class="sidebar ${open ? "open" : ""}">
     <div class="inline">
