@@ -54,6 +54,9 @@ func (b *browser) tourCameraRoll(name string) {
 	b.do(chromedp.EmulateViewport(375, 800, chromedp.EmulateTouch))
 	b.openPhoto("a.jpg")
 	b.see("Mar 29, 2026, 2:30")
+	b.do(chromedp.EmulateViewport(340, 800, chromedp.EmulateTouch)) // Narrower, because this album's count is short.
+	b.until("a bar with only two lines", `() => innerWidth === 340 && document.querySelector(".viewer-bar [role=status]").offsetHeight < 45`)
+	b.do(chromedp.EmulateViewport(375, 800, chromedp.EmulateTouch))
 	b.seePhotoWidth(1920)
 	b.until("the next slide", `() => !!document.querySelector(".viewer video")`)
 	const originals = `() => performance.getEntriesByType("resource").filter((e) => /\?view|\/content\//.test(e.name)).length`

@@ -235,7 +235,7 @@ export class Viewer {
     const index = swiper.currIndex;
     const { photo, taken } = this.#slides.get(index) ?? {};
     const { count, isCounted } = this.#album;
-    const facts = [taken && cameraTime(taken), isCounted && `${number(index + 1)} of ${number(count)}`];
+    const position = isCounted && html`<span class="viewer-position">${number(index + 1)} of ${number(count)}</span>`;
     const download = () => photo?.download().catch((error) => this.#showControls(explain(error)));
     const showDetails = () => {
       this.remove();
@@ -246,7 +246,7 @@ export class Viewer {
           <${Control} label="Close" icon="x" action=${this.#goBack} />
           <div role="status">
             <strong>${photo && `${photo.name} · ${bytes(photo.size)}`}</strong>
-            ${facts.filter(Boolean).join(" · ")} ${problem}
+            ${taken && html`<span class="viewer-date">${cameraTime(taken)}</span>`} ${position} ${problem}
           </div>
           <${Control} label="Details" icon="info" action=${photo && showDetails} />
           <${Control} label="Download" icon="download" action=${photo && download} />
