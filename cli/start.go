@@ -238,6 +238,11 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 	if a.env.getenv("NOTIFY_SOCKET") != "" && !hasNode(home) && node.WasUsed(home) {
 		o.awaitSetUp = true
 	}
+	// Whoever starts a container has no terminal in which to set it up.
+	adminListen := a.env.getenv("LOCKSTEP_ADMIN_LISTEN")
+	if adminListen != "" && !hasNode(home) {
+		o.awaitSetUp = true
+	}
 	if !hasNode(home) && o.awaitSetUp {
 		if err := node.CreateHome(home); err != nil {
 			return err
@@ -274,7 +279,9 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 		return a.node.Run(ctx, node.RunOptions{
 			Home: home, Log: log, Stop: stop, UIPort: uiPort, CheckpointsOnly: o.checkpointsOnly, AwaitSetUp: o.awaitSetUp,
 			ShareCommand: shareCommand(a.node.Program, o, set), Restart: restart,
-			Autostart:     newAutostarter(a, home).Handle,
+			Autostart: newAutostarter(a, home).Handle,
+			UIListen:  adminListen, Files: a.env.getenv("LOCKSTEP_FILES"),
+			Welcome:       func(w node.Welcome) { printWelcome(logOutput, w) },
 			FollowMetered: true,
 			Desktop:       usesDesktop,
 			Ready: func(addr string) {
@@ -326,6 +333,15 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 		return nil // a service manager would restart a daemon that reports a failure
 	}
 	return err
+}
+
+// printWelcome writes plain lines, whatever the log's level and format, so that the link is easy to find and copy.
+func printWelcome(log io.Writer, w node.Welcome) {
+	fmt.Fprintf(log, `lockstep: to sign in, open %s
+lockstep: if that does not open, replace %s with the address of your NAS or server on your home network
+lockstep: the link works once, for a day; restart Lockstep for a new one
+lockstep: your browser will warn about the certificate, whose SHA-256 fingerprint is %s
+`, w.URL, w.Host, w.Fingerprint)
 }
 
 // inWords puts the errors and reasons in a log record into words, with their advice.

@@ -62,7 +62,7 @@ func checkUnused(h Dir) error {
 		h.IdentityDir(), h.ConfigFile(), h.SettingsFile(), h.LockFile(), h.AddressBookFile(),
 		h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(), h.ReadCacheDir(), h.QuarantineDir(),
 		h.Path(MappingsFile), h.Path(UptimeFile), h.Path(AlertsFile), h.Path(NotifiedFile), h.Path(UITokenFile),
-		h.Path(ShownFile), h.Path(SSHKeyFile), h.Path(JoinedFile),
+		h.Path(ShownFile), h.Path(SSHKeyFile), h.Path(JoinedFile), h.Path(UICertificateFile),
 		h.Path(BackupsFile), h.Path(AnnexDir), h.Path(LogDir), h.ScratchDir(), h.Path("lost+found"), h.Path(PauseFile),
 		h.Path(SharesDir), h.Path(RemovedSharesDir), h.Path(MountsDir), h.Path(RelayDir), h.Path(UploadsDir),
 	}

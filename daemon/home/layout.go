@@ -134,6 +134,8 @@ const (
 	SharedUploadsDir = UploadsDir + "/shares"
 	// UITokenFile holds the secret that gives access to the web UI.
 	UITokenFile = "ui-token"
+	// UICertificateFile holds the key and the certificate of a web UI that listens on the local network.
+	UICertificateFile = "ui-certificate.pem"
 	// LogDir holds the logs of a daemon that runs in the background.
 	LogDir = "logs"
 	// LogFile is the current log.

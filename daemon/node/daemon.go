@@ -43,6 +43,12 @@ type RunOptions struct {
 	Restart func(context.Context) error
 	// UIPort is the port that the web UI prefers if ui_listen is not set. Zero means any free port.
 	UIPort uint16
+	// UIListen is the default of ui_listen. It may be empty.
+	UIListen string
+	// Files is the directory that the web UI proposes for folders. It is set only in a container.
+	Files string
+	// Welcome, if set, is called once at the start if the web UI is on the local network.
+	Welcome func(Welcome)
 	// Desktop allows notifications on the user's desktop, if there is one and the settings agree.
 	Desktop bool
 	// CheckpointsOnly leaves the node stopped and serves its checkpoints, until it joins a cluster. That
@@ -63,6 +69,9 @@ type RunOptions struct {
 	beforeRun func(*node)      // called before each run
 	now       func() time.Time // the clock that peers see
 }
+
+// Welcome says how to sign in from the local network.
+type Welcome = ui.Welcome
 
 // Run runs the node in o.Home until ctx is done or an unrecoverable error occurs.
 // While the disk is full, the node is stopped and only its status is served.

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -12,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/home/spool"
+	"github.com/lockstep-sync/lockstep/daemon/network/discovery"
 	"github.com/lockstep-sync/lockstep/daemon/status/notify"
 	"github.com/lockstep-sync/lockstep/daemon/web/metrics"
 	"github.com/lockstep-sync/lockstep/daemon/web/ui"
@@ -59,28 +62,59 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 			}
 		})
 	}
-	if settings.UIListen != config.UIOff {
-		d.uiNode.socket = api.NewClient(string(d.home))
-		ui, err := ui.Listen(ui.Options{
-			Listen: settings.UIListen, DefaultPort: d.opts.UIPort, PublicURL: settings.UIURL,
-			Home: string(d.home), TokenFile: d.home.Path(home.UITokenFile), Node: &d.uiNode, Log: d.log,
-			Uploads: spool.Dir{Path: d.home.Path(home.OwnUploadsDir), Reserve: settings.Reserve, Trusted: true},
+	if err := d.listenUI(settings); err != nil {
+		return err
+	}
+	if d.ui != nil {
+		wg.Go(func() {
+			if err := d.ui.Run(monitorCtx); err != nil {
+				d.log.Error("the web UI is no longer served", "error", err)
+			}
 		})
-		switch {
-		case err == nil:
-			d.ui = ui
-			wg.Go(func() {
-				if err := ui.Run(monitorCtx); err != nil {
-					d.log.Error("the web UI is no longer served", "error", err)
-				}
-			})
-		case settings.UIListen == "":
-			d.log.Warn("continuing without the web UI", "error", err)
-		default:
-			return reason.Errorf(reason.SettingUnusable(), "use ui_listen in config.toml: %w", err)
+		if err := d.welcome(); err != nil {
+			d.log.Error("there is no link for signing in", "error", err) // On a full disk, the node must still start.
 		}
 	}
 	return run(ctx)
+}
+
+// listenUI sets d.ui, unless the web UI is off. It fails only if an address that the user has chosen is unusable.
+func (d *daemon) listenUI(settings config.Config) error {
+	listen := cmp.Or(settings.UIListen, d.opts.UIListen)
+	if listen == config.UIOff {
+		return nil
+	}
+	d.uiNode.socket = api.NewClient(string(d.home))
+	server, err := ui.Listen(ui.Options{
+		Listen: listen, DefaultPort: d.opts.UIPort, PublicURL: settings.UIURL,
+		Home: string(d.home), Files: d.opts.Files, Node: &d.uiNode, Log: d.log, OwnAddresses: discovery.LocalAddresses(),
+		TokenFile: d.home.Path(home.UITokenFile), CertificateFile: d.home.Path(home.UICertificateFile),
+		Uploads: spool.Dir{Path: d.home.Path(home.OwnUploadsDir), Reserve: settings.Reserve, Trusted: true},
+	})
+	switch {
+	case err == nil:
+		d.ui = server
+	case listen == "":
+		d.log.Warn("continuing without the web UI", "error", err)
+	case settings.UIListen == "":
+		return fmt.Errorf("use LOCKSTEP_ADMIN_LISTEN: %w", err)
+	default:
+		return reason.Errorf(reason.SettingUnusable(), "use ui_listen in config.toml: %w", err)
+	}
+	return nil
+}
+
+// welcome hands out the link that signs a browser on the local network in.
+func (d *daemon) welcome() error {
+	if !d.ui.IsOnNetwork() || d.opts.Welcome == nil {
+		return nil
+	}
+	welcome, err := d.ui.Welcome()
+	if err != nil {
+		return err
+	}
+	d.opts.Welcome(welcome)
+	return nil
 }
 
 // ShowFailedStart tells the desktop, if there is one, why the daemon for the home directory dir cannot start.

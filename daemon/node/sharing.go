@@ -70,7 +70,7 @@ func newSharingLayer(
 
 	l.appGate = newAppGate(env, stores, network, consensus, folders, storage)
 	l.access = access.New(accessOptions(env, stores, consensus, hist, l.receiver, l.host, l.appGate))
-	l.gateway = newGateway(env, l.access, web.defaultPort)
+	l.gateway = newGateway(env, l.access, web)
 	l.uploads = shareadmin.Uploads{
 		Machine: stores.machine, Folders: folders.registry, Stores: []*resumable.Store{l.access.Uploads()},
 	}
@@ -109,10 +109,14 @@ func accessOptions(
 }
 
 // newGateway creates what answers WebDAV and links.
-// uiPort is the web UI's default, where a browser may have its token even while it is off.
-func newGateway(env *environment, shares *access.Shares, uiPort uint16) *gateway.Server {
-	uiPorts := []string{strconv.Itoa(int(uiPort))}
-	if _, port, err := net.SplitHostPort(env.settings.UIListen); err == nil {
+// The web UI's default port is refused too, because a browser may have its token even while it is off.
+func newGateway(env *environment, shares *access.Shares, web webUI) *gateway.Server {
+	uiPorts := []string{strconv.Itoa(int(web.defaultPort))}
+	listen := env.settings.UIListen
+	if web.server != nil {
+		listen = web.server.Address()
+	}
+	if _, port, err := net.SplitHostPort(listen); err == nil {
 		uiPorts = append(uiPorts, port)
 	}
 	return gateway.New(gateway.Options{

@@ -37,7 +37,7 @@ func unspecified(host string) bool {
 
 func parseListen(s string) (string, error) { return parseAddress(s, "0.0.0.0:7417") }
 
-func parseMetricsListen(s string) (string, error) { return parseAddress(s, "127.0.0.1:7419") }
+func parseMetricsListen(s string) (string, error) { return parseAddress(s, "127.0.0.1:7421") }
 
 func parseWebDAVListen(s string) (string, error) {
 	if s == "off" {

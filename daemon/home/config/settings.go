@@ -216,7 +216,8 @@ the cluster can erase this one's history at once.`,
 			effect: `
 The address of the web interface, as HOST:PORT, or "off". If empty, it is
 127.0.0.1:7418, or a free port if that one is taken. Run ` + "`lockstep ui`" + ` to sign
-in. It is not encrypted, so use SSH or an HTTPS proxy from other machines.`,
+in. An address such as ":7419" serves HTTPS to the local network, and logs a
+link to sign in. $LOCKSTEP_ADMIN_LISTEN replaces the default.`,
 		},
 		{
 			key: "ui_url", field: bind(&c.UIURL, textType(parseUIURL, "none")),
@@ -238,7 +239,7 @@ The address under which a reverse proxy publishes the web interface, such as
 			defaultValue: "",
 			effect: `
 The address on which to serve Prometheus /metrics and /healthz, such as
-"127.0.0.1:7419". There is no authentication. If empty, they are not served.`,
+"127.0.0.1:7421". There is no authentication. If empty, they are not served.`,
 		},
 		{
 			key: "notifications", field: bind(&c.Notifications, boolType()),

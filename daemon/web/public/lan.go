@@ -1,12 +1,6 @@
 package public
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
 	"net"
 	"net/netip"
@@ -14,15 +8,12 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
+	"github.com/lockstep-sync/lockstep/internal/selfsigned"
 )
 
-const (
-	// selfSignedLifetime stays below the 825 days that Apple documents as its limit.
-	selfSignedLifetime = 820 * 24 * time.Hour
-	// maxFormerAddresses is how many earlier addresses a self-signed certificate keeps, so that a laptop that
-	// moves between a few networks keeps its certificate.
-	maxFormerAddresses = 7
-)
+// maxFormerAddresses is how many earlier addresses a self-signed certificate keeps, so that a laptop that
+// moves between a few networks keeps its certificate.
+const maxFormerAddresses = 7
 
 func isLocalAddress(ip netip.Addr) bool {
 	return ip.IsPrivate() || ip.IsLoopback() || ip.IsLinkLocalUnicast()
@@ -50,28 +41,21 @@ func (o Options) lanAddress() netip.Addr {
 
 // selfSigned returns a certificate for address. That is previous, which may be nil, if it will do.
 func selfSigned(previous *keyPair, address netip.Addr, now time.Time) (*keyPair, error) {
-	const margin = 24 * time.Hour // for clocks that are wrong
 	addresses := []net.IP{address.AsSlice()}
-	if previous != nil && now.Add(margin).Before(previous.Leaf.NotAfter) {
+	if previous != nil && selfsigned.IsCurrent(previous.Leaf, now) {
 		if previous.Leaf.VerifyHostname(address.String()) == nil {
 			return previous, nil
 		}
 		former := previous.Leaf.IPAddresses
 		addresses = append(addresses, former[:min(len(former), maxFormerAddresses)]...)
 	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	text, err := selfsigned.New(addresses, now)
 	if err != nil {
 		return nil, err
 	}
-	// It is not an authority, so a device that is told to trust it trusts nothing else.
-	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "Lockstep"}, IPAddresses: addresses, BasicConstraintsValid: true,
-		NotBefore: now.Add(-margin), NotAfter: now.Add(selfSignedLifetime),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	pair := new(keyPair)
+	if err := pair.UnmarshalText(text); err != nil {
+		return nil, fmt.Errorf("read the new certificate: %w", err)
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		return nil, fmt.Errorf("create a certificate: %w", err)
-	}
-	return newKeyPair(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), key)
+	return pair, nil
 }

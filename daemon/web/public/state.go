@@ -2,12 +2,10 @@ package public
 
 import (
 	"crypto/ecdsa"
-	"crypto/sha256"
 	"crypto/tls"
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/caddyserver/certmagic"
@@ -15,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/selfsigned"
 )
 
 // stateFile has the keys too, so that one atomic write changes the site.
@@ -117,5 +116,5 @@ func (k *keyPair) UnmarshalText(text []byte) (err error) {
 func (k *keyPair) lifetime() time.Duration { return k.Leaf.NotAfter.Sub(k.Leaf.NotBefore) }
 
 func fingerprint(pair *tls.Certificate) string {
-	return strings.ReplaceAll(fmt.Sprintf("% X", sha256.Sum256(pair.Leaf.Raw)), " ", ":")
+	return selfsigned.Fingerprint(pair.Leaf)
 }

@@ -19,16 +19,17 @@ const (
 )
 
 // registerAPI adds the files API and administration to mux, and returns their description.
-func registerAPI(mux *http.ServeMux, node api.Service, auth *authenticator, home string) *huma.OpenAPI {
-	entry := adminDoor{auth, node}
+func registerAPI(mux *http.ServeMux, h handlers) *huma.OpenAPI {
+	entry := adminDoor{h.auth, h.node}
 	web := newAPI(mux, entry, huma.DefaultJSONFormat)
 	files := newFilesAPI(entry)
 	files.register(web)
-	h := handlers{node: node, auth: auth, home: home}
-	registerSite(web, siteResponse{Public: false}, h)
+	registerSite(web, siteResponse{OnNetwork: h.onNetwork, Files: h.files}, h)
 
 	// These operations exist only on the web.
-	post(web, "directories", "List the subdirectories of a directory on this machine", directories)
+	post(web, "directories", "List the subdirectories of a directory on this machine", h.directories)
+	post(web, "volume", "Find out whether a directory would vanish with the container", h.volume)
+	post(web, "sign-out-others", "Replace the token, which signs out every browser that does not get the new one", h.signOutOthers)
 	post(web, "retention-preview", "Check a retention policy, and count the revisions that it would delete", h.previewRetention)
 	post(web, "restore", "Write a path at a revision to a directory on this machine, or preview that", h.restore)
 	post(web, "conflicts/draft", "Preview the merge of a conflict's two versions", h.draft)

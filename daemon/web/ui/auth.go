@@ -14,7 +14,10 @@ import (
 )
 
 const (
-	codeLifetime = 2 * time.Minute
+	// codeLifetime is for a code that a program passes to a browser, and startCodeLifetime for one that a person
+	// must first find in the log.
+	codeLifetime      = 2 * time.Minute
+	startCodeLifetime = 24 * time.Hour
 	// minTokenLength is the length of 128 bits in base32.
 	minTokenLength = 26
 )
@@ -39,7 +42,7 @@ func (a *authenticator) token() string {
 
 // issue returns the token and a new login code. Replacing the token revokes all earlier codes and
 // signatures.
-func (a *authenticator) issue(reset bool) (token, code string, _ error) {
+func (a *authenticator) issue(reset bool, lifetime time.Duration) (token, code string, _ error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	token = a.token()
@@ -55,7 +58,7 @@ func (a *authenticator) issue(reset bool) (token, code string, _ error) {
 	}
 	maps.DeleteFunc(a.codes, func(_ [sha256.Size]byte, expiry time.Time) bool { return time.Now().After(expiry) })
 	code = rand.Text()
-	a.codes[sha256.Sum256([]byte(code))] = time.Now().Add(codeLifetime)
+	a.codes[sha256.Sum256([]byte(code))] = time.Now().Add(lifetime)
 	return token, code, nil
 }
 

@@ -82,7 +82,7 @@ func (h handlers) shareAccept(ctx context.Context, r api.ShareAcceptRequest) (re
 }
 
 type directoriesRequest struct {
-	Path api.RawPath `json:"path" doc:"An absolute path, or one that starts with ~. The default is the user's home directory."`
+	Path api.RawPath `json:"path" doc:"An absolute path, or one that starts with ~. The default is the container's directory for files, or else the user's home directory."`
 }
 
 type directoriesResponse struct {
@@ -97,8 +97,8 @@ type directory struct {
 	Path string `json:"path"`
 }
 
-func directories(_ context.Context, r directoriesRequest) (res directoriesResponse, _ error) {
-	path, err := localPath(cmp.Or(r.Path, "~"))
+func (h handlers) directories(_ context.Context, r directoriesRequest) (res directoriesResponse, _ error) {
+	path, err := localPath(cmp.Or(r.Path, api.RawPath(h.files), "~"))
 	if err != nil {
 		return res, err
 	}

@@ -89,10 +89,10 @@ func newFilesServer(t *testing.T, files map[string]string) filesServer {
 		return photo, nil
 	})
 	auth := &authenticator{file: filepath.Join(t.TempDir(), "token")}
-	token, _, err := auth.issue(false)
+	token, _, err := auth.issue(false, codeLifetime)
 	must(t, err)
 	mux := http.NewServeMux()
-	registerAPI(mux, node, auth, "")
+	registerAPI(mux, handlers{node: node, auth: auth})
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	return filesServer{t, server.URL, token}

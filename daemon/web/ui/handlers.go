@@ -74,6 +74,9 @@ type handlers struct {
 	node api.Service
 	auth *authenticator
 	home string // the node's home directory
+	// files and onNetwork are as in siteResponse.
+	files     string
+	onNetwork bool
 }
 
 // adapters returns the web form of each operation that cannot be forwarded unchanged.

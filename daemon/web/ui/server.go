@@ -10,12 +10,14 @@ package ui
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"embed"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"path"
 	"strconv"
@@ -28,6 +30,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/spool"
 	"github.com/lockstep-sync/lockstep/daemon/web/resumable"
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
+	"github.com/lockstep-sync/lockstep/internal/selfsigned"
 )
 
 const (
@@ -35,6 +38,9 @@ const (
 	clientTimeout = 30 * time.Second
 	// maxConnections keeps clients from using up the file descriptors that syncing needs.
 	maxConnections = 128
+	// maxHeaderBytes bounds the memory that a stranger's request takes. It leaves room for the cookies that
+	// browsers send on behalf of other ports.
+	maxHeaderBytes = 16 << 10
 )
 
 //go:embed static
@@ -58,7 +64,8 @@ var ErrOff = reason.Errorf(reason.UIOff(), "the web UI is off")
 // Options configures a Server.
 type Options struct {
 	// Listen is HOST:PORT. If it is empty, the server uses DefaultPort on the loopback interface,
-	// or a free port if DefaultPort is zero or taken.
+	// or a free port if DefaultPort is zero or taken. On any other interface it serves HTTPS to the local
+	// network only, unless there is a PublicURL.
 	Listen      string
 	DefaultPort uint16
 	// PublicURL is the address under which a reverse proxy publishes the UI, if any. It ends in a
@@ -68,6 +75,12 @@ type Options struct {
 	Home string
 	// TokenFile stores the token. The first Login creates it.
 	TokenFile string
+	// CertificateFile stores the self-signed certificate for the local network. Listen creates it if necessary.
+	CertificateFile string
+	// OwnAddresses are where other machines can probably reach this one, the preferred one first.
+	OwnAddresses []netip.Addr
+	// Files is the directory that the page proposes for folders. It is set only in a container.
+	Files string
 	// Uploads keeps the unfinished uploads.
 	Uploads spool.Dir
 	Node    api.Service
@@ -82,8 +95,13 @@ type Server struct {
 	auth     *authenticator
 	node     api.Service
 	home     string
+	files    string
 	uploads  *resumable.Store
 	log      *slog.Logger
+	// The remaining fields are set only if the server listens on the local network.
+	network        *localNetwork
+	networkAddress netip.AddrPort // for links
+	fingerprint    string
 }
 
 // Listen opens the server's port. The caller must then call Run, which closes it.
@@ -102,14 +120,67 @@ func Listen(o Options) (*Server, error) {
 	}
 	addr := l.Addr().(*net.TCPAddr)
 	o.Log.Debug("serving the web UI", "address", addr.String())
-	if !addr.IP.IsLoopback() {
-		o.Log.Warn("ui_listen is not a loopback address, and the web UI is not encrypted; use an SSH tunnel or an HTTPS proxy")
-	}
-	return &Server{
+	s := &Server{
 		listener: l, addr: addr, public: public, auth: &authenticator{file: o.TokenFile},
-		node: o.Node, home: o.Home, uploads: resumable.Open(o.Uploads), log: o.Log,
-	}, nil
+		node: o.Node, home: o.Home, files: o.Files, uploads: resumable.Open(o.Uploads), log: o.Log,
+	}
+	switch {
+	case addr.IP.IsLoopback():
+	case public.Host != "":
+		o.Log.Warn("ui_listen is not a loopback address, and the way from the proxy at ui_url is not encrypted")
+	default:
+		if err := s.serveNetwork(o); err != nil {
+			_ = l.Close() // It has no connections yet.
+			return nil, fmt.Errorf("serve the web UI: %w", err)
+		}
+	}
+	return s, nil
 }
+
+// serveNetwork adds TLS to the listener, and limits it to the local network.
+func (s *Server) serveNetwork(o Options) error {
+	address := s.addr.AddrPort().Addr().Unmap()
+	if address.IsUnspecified() {
+		address = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+		if len(o.OwnAddresses) > 0 {
+			address = o.OwnAddresses[0]
+		}
+	}
+	certificate, err := openCertificate(o.CertificateFile, address)
+	if err != nil {
+		return err
+	}
+	s.network = &localNetwork{}
+	s.networkAddress = netip.AddrPortFrom(address.WithZone(""), s.addr.AddrPort().Port())
+	s.fingerprint = selfsigned.Fingerprint(certificate.Leaf)
+	config := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{certificate}}
+	s.listener = networkListener{Listener: s.listener, network: s.network, config: config}
+	return nil
+}
+
+// Welcome tells the reader of the log how to sign in from the local network.
+type Welcome struct {
+	// URL signs one browser in. It works for a day, and not after the process has ended.
+	URL string
+	// Host is the address in URL. In a container, it may not be one that other machines can reach.
+	Host string
+	// Fingerprint is the SHA-256 hash of the certificate.
+	Fingerprint string
+}
+
+// IsOnNetwork reports whether the server serves HTTPS to the local network.
+func (s *Server) IsOnNetwork() bool { return s.network != nil }
+
+// Welcome issues a login link for a server that is on the network. It fails if the token file cannot be written.
+func (s *Server) Welcome() (Welcome, error) {
+	_, code, err := s.auth.issue(false, startCodeLifetime)
+	if err != nil {
+		return Welcome{}, err
+	}
+	return Welcome{URL: s.networkURL() + "#code=" + code, Host: s.networkAddress.Addr().String(), Fingerprint: s.fingerprint}, nil
+}
+
+func (s *Server) networkURL() string { return "https://" + s.networkAddress.String() + "/" }
 
 // Address returns the HOST:PORT on which the server listens.
 func (s *Server) Address() string { return s.addr.String() }
@@ -124,7 +195,7 @@ type localConnKey struct{}
 func (s *Server) Run(ctx context.Context) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", serveStatic)
-	registerAPI(mux, s.node, s.auth, s.home)
+	registerAPI(mux, handlers{node: s.node, auth: s.auth, home: s.home, files: s.files, onNetwork: s.IsOnNetwork()})
 	go s.uploads.Run(ctx, func(resumable.Sender) bool { return true }) // It has no shares.
 	registerUploads(mux, adminDoor{s.auth, s.node}, s.uploads)
 	connections := connlimit.New(maxConnections, maxConnections)
@@ -132,11 +203,14 @@ func (s *Server) Run(ctx context.Context) error {
 		if s.addr.IP.IsLoopback() && s.public.Host == "" {
 			ctx = context.WithValue(ctx, localConnKey{}, conn)
 		}
+		if s.IsOnNetwork() {
+			ctx = context.WithValue(ctx, networkConnKey{}, conn)
+		}
 		return connections.Accept(ctx, conn)
 	}
 	server := &http.Server{
 		ConnContext: accept, ConnState: connections.Track,
-		Handler: s.protect(mux), ReadTimeout: clientTimeout, MaxHeaderBytes: 64 << 10,
+		Handler: s.protect(mux), ReadTimeout: clientTimeout, MaxHeaderBytes: maxHeaderBytes,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ErrorLog:    slog.NewLogLogger(s.log.Handler(), slog.LevelWarn),
 	}
@@ -149,7 +223,7 @@ func (s *Server) Run(ctx context.Context) error {
 
 // Login handles api.OpUILogin. It fails if the token file cannot be written.
 func (s *Server) Login(_ context.Context, r api.UILoginRequest) (api.UILogin, error) {
-	token, code, err := s.auth.issue(r.ResetToken)
+	token, code, err := s.auth.issue(r.ResetToken, codeLifetime)
 	if err != nil {
 		return api.UILogin{}, err
 	}
@@ -158,6 +232,9 @@ func (s *Server) Login(_ context.Context, r api.UILoginRequest) (api.UILogin, er
 		addr.IP = net.IPv4(127, 0, 0, 1)
 	}
 	base := cmp.Or(s.public.String(), "http://"+addr.String()+"/")
+	if s.IsOnNetwork() {
+		base = s.networkURL()
+	}
 	var page string
 	if r.Page != "" {
 		page = "&page=" + url.QueryEscape(r.Page)
@@ -179,7 +256,13 @@ func (s *Server) protect(next http.Handler) http.Handler {
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("X-Frame-Options", "DENY")
 		switch {
-		case !s.allowsHost(r.Host):
+		case s.IsOnNetwork() && isForwarded(r):
+			newError(http.StatusForbidden, "administration is not served through a proxy", hintOnNetwork).write(w)
+		case s.IsOnNetwork() && !s.network.hasHost(hostOf(r.Host)):
+			newError(http.StatusForbidden, "administration is served only on the local network", hintOnNetwork).write(w)
+		case isPlainOnNetwork(r):
+			http.Redirect(w, r, "https://"+r.Host+"/", http.StatusFound)
+		case !s.IsOnNetwork() && !s.allowsHost(r.Host):
 			newError(http.StatusForbidden, "this host name is not allowed", render.HintUIAddress).write(w)
 		case !s.allowsOrigin(r):
 			newError(http.StatusForbidden, "requests from other origins are not allowed", render.HintUIAddress).write(w)
@@ -189,10 +272,15 @@ func (s *Server) protect(next http.Handler) http.Handler {
 	})
 }
 
+const hintOnNetwork = "open this machine's IP address, from a computer on the same network"
+
+// hostOf returns the name or address in a Host header, in lower case and without the port.
+func hostOf(hostPort string) string { return strings.ToLower((&url.URL{Host: hostPort}).Hostname()) }
+
 // allowsHost prevents DNS rebinding, which needs a name that the attacker controls. It ignores the
 // port, which a tunnel may change.
 func (s *Server) allowsHost(hostPort string) bool {
-	host := strings.ToLower((&url.URL{Host: hostPort}).Hostname())
+	host := hostOf(hostPort)
 	isPublicName := host != "" && host == s.public.Hostname()
 	if host == "localhost" || isPublicName {
 		return true
@@ -208,7 +296,11 @@ func (s *Server) allowsHost(hostPort string) bool {
 // page. Unlike http.CrossOriginProtection, it also covers GET requests.
 func (s *Server) allowsOrigin(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
-	direct := r.Host != s.public.Host && origin == "http://"+r.Host
+	scheme := "http://"
+	if s.IsOnNetwork() {
+		scheme = "https://"
+	}
+	direct := r.Host != s.public.Host && origin == scheme+r.Host
 	proxied := s.public.Host != "" && origin == s.public.Scheme+"://"+s.public.Host
 	if origin != "" && !direct && !proxied {
 		return false

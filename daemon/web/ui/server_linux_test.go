@@ -15,7 +15,7 @@ func TestOtherUsersCannotRedeemACode(t *testing.T) {
 	})
 	must(t, err)
 	go s.Run(t.Context())
-	token, code, err := s.auth.issue(false)
+	token, code, err := s.auth.issue(false, codeLifetime)
 	must(t, err)
 	signsIn := func(user *syscall.Credential) bool {
 		var answer strings.Builder

@@ -21,7 +21,9 @@ import (
 type emptyRequest struct{}
 
 type siteResponse struct {
-	Public bool `json:"public" doc:"Whether this is the site for devices and logins, which has only the files API."`
+	Public    bool   `json:"public" doc:"Whether this is the site for devices and logins, which has only the files API."`
+	OnNetwork bool   `json:"on_network,omitempty" doc:"Whether this is administration over the local network."`
+	Files     string `json:"files,omitempty" doc:"The directory for folders, if Lockstep runs in a container."`
 }
 
 type sessionResponse struct {
@@ -110,7 +112,20 @@ func (h handlers) login(ctx context.Context, r loginRequest) (loginResponse, err
 		return loginResponse{token}, nil
 	}
 	return loginResponse{}, newError(http.StatusUnauthorized,
-		"the login link has expired or was already used", render.HintSignIn)
+		"the login link has expired or was already used", h.signInHint())
+}
+
+// signInHint says how to get a new login link.
+func (h handlers) signInHint() string {
+	if h.files != "" {
+		return "restart the container, and open the newest link in its log"
+	}
+	return render.HintSignIn
+}
+
+func (h handlers) signOutOthers(context.Context, emptyRequest) (loginResponse, error) {
+	token, _, err := h.auth.issue(true, 0) // Nobody needs the code.
+	return loginResponse{token}, err
 }
 
 func (handlers) pair(context.Context, pairRequest) (pairResponse, error) {

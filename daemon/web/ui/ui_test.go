@@ -38,7 +38,7 @@ func must(t *testing.T, err error) {
 
 func TestOpenAPIIsCurrent(t *testing.T) {
 	const file = "../../../docs/reference/openapi.yaml"
-	want, err := registerAPI(http.NewServeMux(), api.NewClient(""), nil, "").YAML()
+	want, err := registerAPI(http.NewServeMux(), handlers{node: api.NewClient("")}).YAML()
 	must(t, err)
 	if *update {
 		must(t, os.WriteFile(file, want, 0o644))
@@ -51,7 +51,7 @@ func TestOpenAPIIsCurrent(t *testing.T) {
 // A forwarded operation receives only valid requests, and its result is the response.
 func FuzzForward(f *testing.F) {
 	auth := &authenticator{file: filepath.Join(f.TempDir(), "token")}
-	token, _, err := auth.issue(false)
+	token, _, err := auth.issue(false, codeLifetime)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func FuzzForward(f *testing.F) {
 func TestCodesAndLinksExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &authenticator{file: filepath.Join(t.TempDir(), "token")}
-		_, code, err := a.issue(false)
+		_, code, err := a.issue(false, codeLifetime)
 		must(t, err)
 		ticket, err := sign(a.signer(), "", "data")
 		must(t, err)

@@ -29,10 +29,10 @@ func TestUploadNeedsConsent(t *testing.T) {
 		return api.DriveEntry{}, nil
 	})
 	auth := &authenticator{file: filepath.Join(t.TempDir(), "token")}
-	token, _, err := auth.issue(false)
+	token, _, err := auth.issue(false, codeLifetime)
 	must(t, err)
 	mux := http.NewServeMux()
-	registerAPI(mux, node, auth, "")
+	registerAPI(mux, handlers{node: node, auth: auth})
 	handler := (&Server{addr: &net.TCPAddr{}, public: &url.URL{}}).protect(mux)
 
 	for _, c := range []struct {
