@@ -1415,7 +1415,7 @@ components:
       additionalProperties: false
       properties:
         path:
-          description: An absolute path, or one that starts with ~. The default is the user's home directory.
+          description: An absolute path, or one that starts with ~. The default is the container's directory for files, or else the user's home directory.
           oneOf:
             - type: string
             - description: A path that is not valid UTF-8.
@@ -6457,6 +6457,14 @@ components:
     SiteResponse:
       additionalProperties: false
       properties:
+        files:
+          description: The directory for folders, if Lockstep runs in a container.
+          type: string
+          x-omitempty: true
+        on_network:
+          description: Whether this is administration over the local network.
+          type: boolean
+          x-omitempty: true
         public:
           description: Whether this is the site for devices and logins, which has only the files API.
           type: boolean
@@ -7239,6 +7247,29 @@ components:
         repair:
           type: boolean
           x-omitempty: true
+      type: object
+    VolumeRequest:
+      additionalProperties: false
+      properties:
+        path:
+          description: A directory, which need not exist. The default is Lockstep's home directory.
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+      type: object
+    VolumeResponse:
+      additionalProperties: false
+      properties:
+        vanishes:
+          description: Whether Lockstep runs in a container, and the directory is on none of its volumes.
+          type: boolean
       type: object
     WebDAVStatus:
       additionalProperties: false
@@ -9546,6 +9577,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Get a commit and its changes
+  /api/v1/sign-out-others:
+    post:
+      operationId: sign-out-others
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/EmptyRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LoginResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Replace the token, which signs out every browser that does not get the new one
   /api/v1/site:
     post:
       operationId: site
@@ -9877,6 +9931,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Check the integrity of this node's data
+  /api/v1/volume:
+    post:
+      operationId: volume
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/VolumeRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/VolumeResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Find out whether a directory would vanish with the container
   /api/v1/zip-link:
     post:
       operationId: zip-link

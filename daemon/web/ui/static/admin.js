@@ -22,6 +22,7 @@ import { People } from "./pages/people.js";
 import { settingUp, SetUp } from "./pages/setup.js";
 
 export { ActivityChart } from "./components/charts.js";
+export { FirstSteps } from "./components/firststeps.js";
 export { PurgeOption } from "./components/purge.js";
 export { NotHereNotice } from "./components/selection.js";
 export { withButtons } from "./components/suggestions.js";

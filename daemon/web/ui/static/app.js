@@ -1,10 +1,10 @@
-// The entry point. One app serves the administrator on loopback, and devices and logins on the public site.
+// The entry point. One app serves the administrator on a port of its own, and devices and logins on the public site.
 import { Loaded } from "./components/basic.js";
 import { Doorway, Shell } from "./components/shell.js";
 import { call, token } from "./lib/api.js";
 import { useLoad, useStore } from "./lib/hooks.js";
 import { route } from "./lib/router.js";
-import { admin } from "./lib/session.js";
+import { admin, site } from "./lib/session.js";
 import { acceptShares } from "./lib/sharesheet.js";
 import { html, render } from "./lib/view.js";
 import { Pair } from "./pages/pair.js";
@@ -15,19 +15,19 @@ import { AdminSignIn, followLoginLink, PublicSignIn } from "./pages/signin.js";
 const PUBLIC_POLL_MS = 2000;
 
 async function start() {
-  const site = await call("site");
-  if (site.public) return site;
+  site.set(await call("site"));
+  if (site.value.public) return site.value;
   admin.set(await import("./admin.js"));
   addEventListener("hashchange", followLoginLink);
   await followLoginLink();
-  return site;
+  return site.value;
 }
 
 function App() {
-  const site = useLoad(start);
+  const started = useLoad(start);
   const bearer = useStore(token);
   const { address } = useStore(route);
-  if (!site.data) return html`<${Doorway}><${Loaded} from=${site} /><//>`;
+  if (!started.data) return html`<${Doorway}><${Loaded} from=${started} /><//>`;
   if (admin.value) return html`<${bearer ? admin.value.Console : AdminSignIn} />`;
   if (address.startsWith("#pair=")) return html`<${Pair} key=${address} link=${address} />`;
   if (!bearer) return html`<${PublicSignIn} />`;

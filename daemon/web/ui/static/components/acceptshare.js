@@ -1,6 +1,7 @@
 import { call } from "../lib/api.js";
 import { count } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
+import { inContainer } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
@@ -64,9 +65,9 @@ export function AcceptShareDialog({ invitation = "" }) {
   const fields = html`<${InvitationField} ...${control("token")} />
     <${DirectoryField}
       ...${control("path")}
-      placeholder=${offered.data?.path ?? "A new directory in ~/Shared"}
-      required=${false}
-      help="Optional. Where the files go on this machine. A new directory is best."
+      placeholder=${inContainer() ? undefined : (offered.data?.path ?? "A new directory in ~/Shared")}
+      required=${inContainer()}
+      help="${inContainer() ? "" : "Optional. "}Where the files go on this machine. A new directory is best."
     />
     <${Field} label="Name" ...${control("name")} help="Optional. The default is the owner's name for the folder." />
     <${Field} label="Paths to sync" placeholder="Everything" ...${control("only")} />

@@ -2,7 +2,7 @@ import { call } from "../lib/api.js";
 import { count, number } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { display, pathOf } from "../lib/path.js";
-import { titleOf } from "../lib/session.js";
+import { inContainer, proposedDirectory, site, titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
@@ -21,7 +21,7 @@ export function DirectoryField({
   value,
   onValue,
   help,
-  placeholder = "~/Documents",
+  placeholder = proposedDirectory("Documents"),
   required = true,
   label = "Directory",
 }) {
@@ -47,12 +47,37 @@ export function DirectoryField({
         Browse
       </button>
     <//>
-    ${browsing !== null && html`<${DirectoryList} path=${browsing} open=${open} />`}`;
+    ${browsing !== null && html`<${DirectoryList} path=${browsing} open=${open} />`}
+    ${value && html`<${VolumeWarning} path=${value} />`}`;
+}
+
+/**
+ * VolumeWarning appears if a directory would vanish with the container. Without path, it checks Lockstep's own.
+ * @param {{path?: string}} props
+ */
+export function VolumeWarning({ path = "" }) {
+  // The check fails for a path that is not absolute, which the form explains when it is sent.
+  const check = useLoad(
+    async (signal) => inContainer() && call("volume", { path }, signal).catch(() => null),
+    "",
+    path,
+  );
+  if (!check.data || !check.data.vanishes) return null;
+  const advice = path
+    ? `Choose a directory in a volume, which ${site.value.files} should be, or add a volume in the container’s settings.`
+    : "Add a volume for them in the container’s settings before you go on.";
+  return html`<${Notice} tone="warn" role="status">
+    <strong
+      >${path ? "This directory" : "Lockstep’s settings and history"} will be lost when the container is
+      updated.</strong
+    >
+    <p>${advice}</p>
+  <//>`;
 }
 
 /** @param {{path: string, open: (path: string) => void}} props */
 function DirectoryList({ path, open }) {
-  // A directory that does not exist yet cannot be listed, so start from the user's home instead.
+  // A directory that does not exist yet cannot be listed, so start from the default instead.
   const listing = useLoad(
     (signal) => call("directories", { path }, signal).catch(() => call("directories", {}, signal)),
     path,
@@ -176,7 +201,7 @@ export function useSuggestedDirectory(name) {
 export function AddFolderDialog({ name = "", path }) {
   const [entered, setEntered] = useState(/** @type {Partial<Request> & {name: string}} */ ({ name, path }));
   const suggested = useSuggestedDirectory(entered.name);
-  const request = { ...entered, path: entered.path ?? (suggested ? `~/${suggested}` : "") };
+  const request = { ...entered, path: entered.path ?? (suggested ? proposedDirectory(suggested) : "") };
   const [merge, setMerge] = useState(/** @type {Merge | null} */ (null));
   const [prefer, setPrefer] = useState("both");
   const [measured, setMeasured] = useState(/** @type {(Api.FolderEstimate & {request: Request}) | null} */ (null));

@@ -1,5 +1,6 @@
 // The questions that locate a backup, for adding, reconnecting and recovering one.
 import { call } from "../lib/api.js";
+import { inContainer } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 import { DirectoryField } from "./addfolder.js";
 import { Checkbox, Field, Notice } from "./basic.js";
@@ -78,8 +79,8 @@ export function useLocation(initialURL = "") {
     onValue: (/** @type {string} */ value) => setTyped((old) => ({ ...old, [key]: value })),
   });
   const disk = html`<${DirectoryField}
-    placeholder="/media/me/Backup/lockstep"
-    help="The disk must be plugged into this machine."
+    placeholder=${inContainer() ? "/backup" : "/media/me/Backup/lockstep"}
+    help="The disk must be plugged into this machine${inContainer() ? ", and be a volume of the container" : ""}."
     ...${bind("directory")}
   />`;
   const changed = html`<${Notice} tone="bad" role="alert">

@@ -4,7 +4,7 @@ import { countAllDrafts, discardAllDrafts } from "../lib/drafts.js";
 import { count } from "../lib/format.js";
 import { Store, useStore } from "../lib/hooks.js";
 import { folderURL, route } from "../lib/router.js";
-import { admin, followSession, openableFolders, outage, session, titleOf } from "../lib/session.js";
+import { admin, followSession, inContainer, openableFolders, outage, session, titleOf } from "../lib/session.js";
 import { forgetTransfers } from "../lib/transfer.js";
 import { html, useEffect, useLayoutEffect, useRef, useState } from "../lib/view.js";
 import { Connect } from "../pages/connect.js";
@@ -53,22 +53,25 @@ export function Shell({ interval, failure }) {
   return html`<div class="shell ${error ? "disconnected" : ""}">
     <${Sidebar} user=${user} />
     <main ref=${main} tabindex="-1">
-      ${error && html`<${Disconnected} error=${error} />`}
+      ${error && html`<${Disconnected} error=${error} />`} ${admin.value && html`<${admin.value.FirstSteps} />`}
       <${Page} user=${user} isFailing=${Boolean(error)} />
     </main>
     <${Overlays}><${UploadTray} /><//>
   </div>`;
 }
 
+function reconnectAdvice() {
+  if (!admin.value) return "Check your connection. If this lasts, ask whoever runs the server whether it is on";
+  if (inContainer()) return "Check that you are on your home network, and that the Lockstep container is running";
+  return "If Lockstep is not running, open it from your applications, or start it with `lockstep up --detach`";
+}
+
 /** @param {{error: Error}} props */
 function Disconnected({ error }) {
-  const advice = admin.value
-    ? "If Lockstep is not running, open it from your applications, or start it with `lockstep up --detach`"
-    : "Check your connection. If this lasts, ask whoever runs the server whether it is on";
   const wasAnswered = "code" in error;
   return html`<${Notice} tone="bad" role="alert">
     <strong>Disconnected. Reconnecting…</strong>
-    <p>This page is out of date. <${Sentence} text=${wasAnswered ? error.message : advice} /></p>
+    <p>This page is out of date. <${Sentence} text=${wasAnswered ? error.message : reconnectAdvice()} /></p>
   <//>`;
 }
 

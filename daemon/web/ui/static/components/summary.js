@@ -1,6 +1,6 @@
 // The administrator's part of Home: what needs a decision, and the state of each folder.
 import { bytes, count } from "../lib/format.js";
-import { titleOf } from "../lib/session.js";
+import { inContainer, titleOf } from "../lib/session.js";
 import { folderState, sharingNote, totalsNote } from "../lib/status.js";
 import { html } from "../lib/view.js";
 import { isBackupReminder, LostBackups, NoBackup } from "../pages/backup.js";
@@ -66,7 +66,7 @@ function Decisions({ status }) {
     <${Stranded} status=${status} />
     <${ReplacedShares} status=${status} />
     ${notices.map(({ message, hint }) => html`<${Notice}><${Sentence} text=${message} /><${Sentence} text=${hint} /><//>`)}
-    <${AutostartWarning} autostart=${autostart.data} />
+    ${!inContainer() && html`<${AutostartWarning} autostart=${autostart.data} />`}
   <//>`;
 }
 

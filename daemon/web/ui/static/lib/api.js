@@ -8,6 +8,8 @@ const endedKey = `lockstep-ended:${location.pathname}`;
 export const token = new Store(localStorage.getItem(tokenKey));
 addEventListener("storage", () => token.set(localStorage.getItem(tokenKey)));
 
+let isReplacingToken = false;
+
 /**
  * call sends an API request. It throws an Error with the HTTP status, code, hint and paths of the API's error.
  * @template {Api.Name} N
@@ -29,7 +31,7 @@ export async function call(operation, request, signal, bearer = token.value) {
   } catch (cause) {
     throw new Error("Lockstep cannot be reached", { cause });
   }
-  if (response.status === 401 && bearer && bearer === token.value) {
+  if (response.status === 401 && bearer && bearer === token.value && !isReplacingToken) {
     localStorage.setItem(endedKey, bearer);
     signOut();
   }
@@ -63,6 +65,17 @@ export function keepToken(accepted) {
   forgetRefusedToken();
   localStorage.setItem(tokenKey, accepted);
   token.set(accepted);
+}
+
+/** replaceToken signs out every browser but this one. */
+export async function replaceToken() {
+  // A poll with the old token may be refused before the new one arrives. That must not sign this browser out.
+  isReplacingToken = true;
+  try {
+    keepToken((await call("sign-out-others")).token);
+  } finally {
+    isReplacingToken = false;
+  }
 }
 
 /** refusedToken returns the token whose refusal ended the last sign-in. It works again if it was only suspended. */

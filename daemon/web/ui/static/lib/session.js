@@ -8,6 +8,18 @@ import { connections, Store, useStore } from "./hooks.js";
 /** session is the last answer to the operation of that name. No page is shown while it is null. */
 export const session = new Store(/** @type {Session | null} */ (null));
 
+/** site says where this page runs. It is set before any page is shown. */
+export const site = new Store(/** @type {Api.SiteResponse} */ ({ public: false }));
+
+/** inContainer reports whether the machine has neither a desktop nor a terminal, and keeps only what is on a volume. */
+export const inContainer = () => Boolean(site.value.files);
+
+/**
+ * proposedDirectory returns where on the machine to put a new directory.
+ * @param {string} name
+ */
+export const proposedDirectory = (name) => `${site.value.files ?? "~"}/${name}`;
+
 /** outage is the reason why session is out of date, if it is. */
 export const outage = new Store(/** @type {Error | null} */ (null));
 

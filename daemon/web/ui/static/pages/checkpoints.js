@@ -11,7 +11,7 @@ import { useDebounced, useLoad, usePages } from "../lib/hooks.js";
 import { useListing } from "../lib/listing.js";
 import { baseName, display, pathOf, revision, target } from "../lib/path.js";
 import { checkpointURL } from "../lib/router.js";
-import { titleOf } from "../lib/session.js";
+import { proposedDirectory, titleOf } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 
 /** @import { Route } from "../lib/router.js" */
@@ -197,7 +197,7 @@ const written = (result) => result.files + result.symlinks;
  * @param {{folder: Api.CheckpointFolder, path: string, version: Version}} props
  */
 function RestoreDialog({ folder, path, version }) {
-  const [to, setTo] = useState(folder.path || `~/${titleOf(folder.name)}`);
+  const [to, setTo] = useState(folder.path || proposedDirectory(titleOf(folder.name)));
   const settled = useDebounced(to);
   const preview = useLoad((signal) => call("restore", { ...version, to: settled, dry_run: true }, signal), settled);
   const name = display(baseName(path)) || folder.name;

@@ -1,12 +1,13 @@
 // The settings of this machine. Those of a folder are in settings.js.
-import { Form, notify } from "../components/actions.js";
+import { Button, Dialog, Form, notify, openDialog } from "../components/actions.js";
 import { Advanced } from "../components/advanced.js";
 import { AutostartSetting } from "../components/autostart.js";
 import { Card, Checkbox, ErrorNotice, Field, Loaded, PageHeader } from "../components/basic.js";
 import { Mounts } from "../components/mounts.js";
 import { Upgrade } from "../components/upgrade.js";
-import { call } from "../lib/api.js";
+import { call, replaceToken } from "../lib/api.js";
 import { useAction, useLoad } from "../lib/hooks.js";
+import { inContainer } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 
 /** @import { Status } from "../lib/status.js" */
@@ -21,9 +22,30 @@ export function Config({ status }) {
   return html`<${PageHeader} title="Machine settings" subtitle="They apply at once, and only to this machine." />
     <${Loaded} from=${config}>${cards}<//>
     <${Mounts} status=${status} />
-    <${Advanced} subject="settings">
-      <p class="muted">For all other settings, run <code>lockstep config</code> in a terminal.</p>
-    <//>`;
+    <${Browsers} />
+    ${!inContainer() && html`<${OtherSettings} />`}`;
+}
+
+const OtherSettings = () =>
+  html`<${Advanced} subject="settings">
+    <p class="muted">For all other settings, run <code>lockstep config</code> in a terminal.</p>
+  <//>`;
+
+function Browsers() {
+  const button = html`<${Button} action=${() => openDialog(SignOutOthersDialog)}>Sign out other browsers…<//>`;
+  return html`<${Card} title="Browsers" actions=${button}>
+    <p class="padded muted">A browser that has signed in here stays signed in, and has full control of this machine.</p>
+  <//>`;
+}
+
+function SignOutOthersDialog() {
+  async function signOutOthers() {
+    await replaceToken();
+    notify("Signed out all other browsers");
+  }
+  return html`<${Dialog} title="Sign out all other browsers?" submit="Sign them out" action=${signOutOthers}>
+    <p>They need a new link to manage this machine, and earlier links stop working. Paired devices are not affected.</p>
+  <//>`;
 }
 
 /** @param {{loaded: Api.ConfigResult, status: Status}} props */
@@ -35,14 +57,15 @@ function Cards({ loaded, status }) {
     notify("Saved the settings");
   }
   const editor = { config, save };
+  const general = html`<${Card} title="General">
+    <div class="stack padded">
+      <${AutostartSetting} />
+      <${Choices} ...${editor} />
+    </div>
+  <//>`;
   return html`${config.after_upgrade && html`<${Upgrade} status=${status} />`}
     <div class="columns">
-      <${Card} title="General">
-        <div class="stack padded">
-          <${AutostartSetting} />
-          <${Choices} ...${editor} />
-        </div>
-      <//>
+      ${!inContainer() && general}
       <${Card} title="Bandwidth"><${Limits} ...${editor} /><//>
     </div>`;
 }

@@ -2,7 +2,9 @@
 import { AcceptShareDialog, InvitationField, invitationIn } from "../components/acceptshare.js";
 import { Dialog, Form, openDialog } from "../components/actions.js";
 import { AutostartField, startAutomatically, useAutostart } from "../components/autostart.js";
+import { VolumeWarning } from "../components/addfolder.js";
 import { Card, ErrorNotice, Field, Loaded, Notice } from "../components/basic.js";
+import { beginFirstSteps } from "../components/firststeps.js";
 import { FromBackupDialog, useBackupRecovery } from "../components/frombackup.js";
 import { LostSite } from "../components/public.js";
 import { unawareNotice } from "../components/revoked.js";
@@ -10,7 +12,7 @@ import { becomeServer, StaysOnField } from "../components/server.js";
 import { call } from "../lib/api.js";
 import { Store, useAction, useLoad, useStore } from "../lib/hooks.js";
 import { navigate } from "../lib/router.js";
-import { titleOf } from "../lib/session.js";
+import { inContainer, site, titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useEffect, useState } from "../lib/view.js";
 
@@ -40,13 +42,19 @@ export const tokenIn = (text) => text.match(/lockstep\d+-\S+/)?.[0] ?? text;
 export function SetUp() {
   const [way, setWay] = useState("begin");
   const [invite, setInvite] = useState("");
-  const [name, setName] = useState("");
+  const [typedName, setName] = useState("");
+  // A container's host name is a random number.
+  const defaultName = inContainer() && way !== "recover" ? "nas" : "";
+  const name = typedName.trim() || defaultName;
   const [staysOnAnswer, setStaysOn] = useState(storedAnswers()?.isServer);
-  const staysOn = staysOnAnswer ?? way === "recover"; // A recovery usually replaces a server.
+  // A machine that is managed from another one is a server, and a recovery usually replaces one.
+  const isRemote = Boolean(site.value.on_network);
+  const beginsServer = isRemote && way === "begin";
+  const staysOn = beginsServer || (staysOnAnswer ?? (isRemote || way === "recover"));
   const [automatic, setAutomatic] = useState(true);
   const [submitted, setSubmitted] = useState(false);
   const autostart = useAutostart().data;
-  const offersAutostart = autostart?.state === "off" && autostart.can_change;
+  const offersAutostart = !inContainer() && autostart?.state === "off" && autostart.can_change;
   const answers = { isServer: staysOn, startsAutomatically: Boolean(offersAutostart && automatic) };
   const left = useStore(departure);
   const recovery = useBackupRecovery();
@@ -84,6 +92,7 @@ export function SetUp() {
       if (isServer) await becomeServer();
       // This comes second, because a server must start without a login.
       if (startsAutomatically) await startAutomatically();
+      if (isRemote) beginFirstSteps();
       live.set({ ...live.value, needsSetUp: false });
       departure.set(null);
       return result;
@@ -105,7 +114,7 @@ export function SetUp() {
   async function setUp() {
     setSubmitted(true);
     if (way === "recover") {
-      if (await recovery.start(name.trim())) await finishRecovery(answers);
+      if (await recovery.start(name)) await finishRecovery(answers);
       return;
     }
     // A guest begins a cluster of its own, even if it has taken its invitation for an invite.
@@ -113,7 +122,7 @@ export function SetUp() {
     if (way === "accept" && !invitation)
       throw new Error("this is not an invitation to a shared folder, which begins with lockstep-share");
     const token = way === "join" && !invitation ? tokenIn(invite) : "";
-    await finish(() => call("setup", { name: name.trim(), token }), { ...answers, isServer: staysOn && !invitation });
+    await finish(() => call("setup", { name, token }), { ...answers, isServer: staysOn && !invitation });
     if (invitation) openDialog(AcceptShareDialog, { invitation });
   }
 
@@ -139,24 +148,25 @@ export function SetUp() {
           submit=${{ begin: "Begin", join: "Join", accept: "Continue", recover: "Recover" }[way]}
           action=${setUp}
         >
-          <h1>Set up this machine</h1>
+          <h1>Set up this ${isRemote ? "server" : "machine"}</h1>
+          <${VolumeWarning} />
           <div class="segmented" role="group" aria-label="How to start">
-            ${choice("begin", "This is my first")}${choice("join", "I have an invite")}${choice("accept", "Accept a share")}
+            ${choice("begin", "This is my first")}${choice("join", "I have an invite")}${!isRemote && choice("accept", "Accept a share")}
             ${choice("recover", "Recover from a backup")}
           </div>
           ${!submitted && html`<${ErrorNotice} error=${followEarlierRecovery.error} />`}
           ${way === "recover" && recovery.fields}
-          ${way === "begin" && html`<p>Begin here. Next, you add a folder and invite your other machines.</p>`}
+          ${way === "begin" && html`<p>Begin here. ${isRemote ? "Next come your folders, a backup and the people in your home." : "Next, you add a folder and invite your other machines."}</p>`}
           ${way === "join" && inviteField}
           ${way === "accept" && html`<${InvitationField} value=${invite} onValue=${setInvite} />`}
           <${Field}
             label="Name of this machine"
-            placeholder="laptop"
-            value=${name}
+            placeholder=${isRemote ? "nas" : "laptop"}
+            value=${typedName}
             onValue=${setName}
-            help="Optional. The default is ${way === "recover" ? "that of the machine that made the backup" : "its host name"}."
+            help="Optional. The default is ${way === "recover" ? "that of the machine that made the backup" : defaultName || "its host name"}."
           />
-          ${way !== "accept" && html`<${StaysOnField} value=${staysOn} onValue=${setStaysOn} />`}
+          ${way !== "accept" && !beginsServer && html`<${StaysOnField} value=${staysOn} onValue=${setStaysOn} />`}
           ${offersAutostart && autostartField}
         <//>
       </div>

@@ -4,6 +4,7 @@ import { Card, ErrorNotice, Field, Loaded, Notice } from "../components/basic.js
 import { Doorway, DraftWarning, forgetWork } from "../components/shell.js";
 import { call, forgetRefusedToken, keepToken, refusedToken, signIn } from "../lib/api.js";
 import { Store, useAction, useLoad, useStore } from "../lib/hooks.js";
+import { inContainer, site } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 import { CodeForm } from "./pair.js";
 
@@ -18,6 +19,18 @@ export async function followLoginLink() {
   await signIn(link).catch((error) => linkError.set(error));
 }
 
+function WhereToGetLink() {
+  if (inContainer()) {
+    return html`<p>Restart the Lockstep container, and open the newest link in its log. Each link works once.</p>
+      <p class="muted">Your NAS shows the log in the app in which you started the container.</p>`;
+  }
+  if (site.value.on_network)
+    return html`<p>Restart Lockstep, and open the newest link in its log. Each link works once.</p>`;
+  return html`<p>
+    On the machine that you want to manage, open Lockstep from your applications, or run <code>lockstep ui</code>.
+  </p>`;
+}
+
 export function AdminSignIn() {
   const [text, setText] = useState("");
   function submit() {
@@ -28,16 +41,14 @@ export function AdminSignIn() {
     <${Card}>
       <${Form} submit="Sign in" action=${submit}>
         <h1>Sign in</h1>
-        <p>
-          On the machine that you want to manage, open Lockstep from your applications, or run <code>lockstep ui</code>.
-        </p>
+        <${WhereToGetLink} />
         <${Field}
           label="Or paste a login link"
           type="password"
           required
           value=${text}
           onValue=${setText}
-          help=${html`<code>lockstep ui --print</code> prints one.`}
+          help=${!inContainer() && html`<code>lockstep ui --print</code> prints one.`}
         />
         <${ErrorNotice} error=${useStore(linkError)} />
       <//>
