@@ -61,7 +61,7 @@ func isOnVolume(mounts, path string) bool {
 			continue
 		}
 		point := fields[pointField]
-		if strings.HasPrefix(path, point+"/") && len(point) >= len(innermost) {
+		if point != "/" && strings.HasPrefix(path, point+"/") && len(point) >= len(innermost) {
 			innermost = point
 			lasts = fields[typeField] != "tmpfs"
 		}
