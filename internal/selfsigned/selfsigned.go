@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// lifetime stays below the 825 days that Apple documents as its limit.
-	lifetime = 820 * 24 * time.Hour
+	// Lifetime stays below the 825 days that Apple documents as its limit.
+	Lifetime = 820 * 24 * time.Hour
 	// margin allows for clocks that are wrong.
 	margin = 24 * time.Hour
 )
@@ -35,7 +35,7 @@ func New(addresses []net.IP, now time.Time) ([]byte, error) {
 	// It is not an authority, so a device that is told to trust it trusts nothing else.
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "Lockstep"}, IPAddresses: addresses, BasicConstraintsValid: true,
-		NotBefore: now.Add(-margin), NotAfter: now.Add(lifetime),
+		NotBefore: now.Add(-margin), NotAfter: now.Add(Lifetime),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)

@@ -24,6 +24,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/portmap"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/web/gateway"
+	"github.com/lockstep-sync/lockstep/internal/selfsigned"
 )
 
 const day = 24 * time.Hour
@@ -151,7 +152,7 @@ func TestSelfSignedCertificateIsKept(t *testing.T) {
 	must(t, state{Mode: api.PublicLAN, SelfSigned: both}.save(dir))
 	saved, err := loadState(dir)
 	must(t, err)
-	for age, kept := range map[time.Duration]bool{day: true, selfSignedLifetime: false} {
+	for age, kept := range map[time.Duration]bool{day: true, selfsigned.Lifetime: false} {
 		next, err := selfSigned(saved.SelfSigned, home, now.Add(age))
 		must(t, err)
 		if (fingerprint(&next.Certificate) == fingerprint(&both.Certificate)) != kept {

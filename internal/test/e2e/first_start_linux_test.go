@@ -159,7 +159,7 @@ func TestBrowserFirstStart(t *testing.T) {
 	other.see("Documents")
 	b.click("Machine settings", "Sign out other browsers…", "Sign them out")
 	other.see("Restart the Lockstep container")
-	b.seeNo("desktop")
+	b.seeNo("notifications")
 	b.audit("first-settings")
 	b.click("Backup")
 	b.see("Up to date")
@@ -183,6 +183,19 @@ func TestBrowserFirstStart(t *testing.T) {
 		}`)
 	}
 	b.seeNo(" of 4")
+
+	t.Log("a second server joins")
+	invite := regexp.MustCompile(`lockstep\d+-[\w-]+`).FindString(w.command(successor, "invite"))
+	second := w.home.add("second")
+	link, _ = w.startAsContainer(second, w.volume(second, "files"))
+	b.openPastWarning(link)
+	b.click("I have an invite")
+	b.fill("Invite", invite)
+	b.fill("Name of this machine", "attic")
+	b.click("Join")
+	b.see("nas is already your server")
+	b.click("Save")
+	b.see("Step 1 of 4")
 }
 
 // checkAdministrationStaysAtHome has the router forward the administration's port by mistake.

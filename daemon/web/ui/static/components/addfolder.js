@@ -64,7 +64,7 @@ export function VolumeWarning({ path = "" }) {
   );
   if (!check.data || !check.data.vanishes) return null;
   const advice = path
-    ? `Choose a directory in a volume, which ${site.value.files} should be, or add a volume in the container’s settings.`
+    ? `It is on none of the container’s volumes. Add one for it in the container’s settings. Folders usually go in ${site.value.files}.`
     : "Add a volume for them in the container’s settings before you go on.";
   return html`<${Notice} tone="warn" role="status">
     <strong
