@@ -32,7 +32,9 @@ that folder. Otherwise a new folder is created. On a terminal, you are asked
 before a non-empty directory is merged into an existing folder.
 
 The command first says how much space this machine will need. If that does not
-fit, it warns you, and on a terminal it asks whether to go on.
+fit, it warns you, and on a terminal it asks whether to go on. So it does if
+Syncthing, Nextcloud or Dropbox still syncs the directory, or has left
+placeholders in it. Their ignore rules are translated before anything syncs.
 
 When joining, existing files are compared with the folder's history. Identical
 files stay, and outdated ones are updated. Both get the folder's permissions,
@@ -104,12 +106,18 @@ func confirmAndAdd(ctx context.Context, a *app, svc api.Service, label string, r
 	if asked && !a.out.JSON {
 		res.Plan = nil
 	}
+	if estimate == nil {
+		printWarnings(a, res.Warnings)
+	} else {
+		res.Warnings = estimate.Warnings // A pending folder has none of its own.
+		estimate.Warnings = nil
+	}
 	res.Space = estimate
 	return res, err
 }
 
-// announceSpace says how much space r will need, and asks whether to go on if that does not fit.
-// It returns nil if there is no estimate.
+// announceSpace says how much space r will need, and warns of other sync programs. It asks whether to go on if
+// there is a warning, or too little space. It returns nil if there is no estimate.
 func announceSpace(ctx context.Context, a *app, svc api.Service, r api.FolderAddRequest) (*api.FolderEstimate, error) {
 	if _, err := os.Stat(string(r.Path)); errors.Is(err, os.ErrNotExist) && a.prompt.ShouldAsk() {
 		return nil, nil // Adding it will fail, whatever the answer.
@@ -119,6 +127,9 @@ func announceSpace(ctx context.Context, a *app, svc api.Service, r api.FolderAdd
 	stop()
 	if err != nil {
 		return nil, ctx.Err() // If the cause also prevents adding the folder, that explains it better.
+	}
+	if err := confirmWarnings(ctx, a, estimate.Warnings, r.DryRun); err != nil {
+		return nil, err
 	}
 	if estimate.FilesFit && estimate.HistoryFits {
 		if estimate.Summary != "" && !a.out.JSON {
@@ -132,6 +143,21 @@ func announceSpace(ctx context.Context, a *app, svc api.Service, r api.FolderAdd
 	}
 	declined := errors.New("the directory was not added; to sync only part of it, use --only")
 	return &estimate, a.prompt.Confirm(ctx, "Add it anyway?", declined)
+}
+
+// confirmWarnings prints warnings about a directory, if any, and asks whether to add it nevertheless.
+func confirmWarnings(ctx context.Context, a *app, warnings []api.Warning, dryRun bool) error {
+	printWarnings(a, warnings)
+	if len(warnings) == 0 || dryRun || !a.prompt.ShouldAsk() {
+		return nil
+	}
+	return a.prompt.Confirm(ctx, "Add it anyway?", errors.New("the directory was not added"))
+}
+
+func printWarnings(a *app, warnings []api.Warning) {
+	for _, warning := range warnings {
+		fmt.Fprintf(a.out.Stderr, "warning: %s\n", output.Printable(warning.Notice))
+	}
 }
 
 func printAdded(a *app, res api.FolderAddResult) error {
@@ -155,7 +181,7 @@ func printAdded(a *app, res api.FolderAddResult) error {
 	return printJoined(a.out.Stdout, res)
 }
 
-// printTranslated reports what became of Syncthing's ignore rules.
+// printTranslated reports what became of other programs' ignore rules.
 func printTranslated(w io.Writer, t api.TranslatedRules, dryRun bool) {
 	verb := "translated"
 	if dryRun {
@@ -165,7 +191,8 @@ func printTranslated(w io.Writer, t api.TranslatedRules, dryRun bool) {
 	if t.Shared {
 		where = "on all machines"
 	}
-	fmt.Fprintf(w, "%s %s from Syncthing's .stignore into %s, which applies %s\n", verb, output.Plural(uint64(t.Rules), "rule", "rules"), t.File, where)
+	fmt.Fprintf(w, "%s %s from %s into %s, which applies %s\n",
+		verb, output.Plural(uint64(t.Rules), "ignore rule", "ignore rules"), strings.Join(t.Programs, " and "), t.File, where)
 	if t.AlreadySynced > 0 {
 		fmt.Fprintf(w, "the folder already has %s that these rules match, which this machine will neither send nor receive\n",
 			output.Plural(uint64(t.AlreadySynced), "file", "files"))
@@ -192,8 +219,8 @@ func printJoined(w io.Writer, res api.FolderAddResult) error {
 		fmt.Fprintln(w, "the directory is read-only, so its .lockstep directory is in Lockstep's home; syncing stops while its disk is away")
 	}
 	warnUnmatched(w, res.Unmatched)
-	if res.Stignore != nil {
-		printTranslated(w, *res.Stignore, res.DryRun)
+	if res.Translated != nil {
+		printTranslated(w, *res.Translated, res.DryRun)
 	}
 	if res.Plan != nil {
 		if err := printPlan(w, *res.Plan, res.Mode, res.DryRun); err != nil {

@@ -99,10 +99,20 @@ type FolderAddResult struct {
 	Space *FolderEstimate `json:"space,omitempty"`
 	// Saved locates the local files replaced because of --prefer cluster.
 	Saved *SavedFiles `json:"saved,omitempty"`
-	// Stignore is set if the directory has Syncthing's ignore rules.
+	// Warnings concern what other sync programs have left in the directory, or still do there.
+	Warnings []Warning `json:"warnings,omitempty"`
+	// Translated is set if the directory has ignore rules of other sync programs.
+	Translated *TranslatedRules `json:"translated,omitempty"`
+	// Stignore repeats Translated if some of the rules are Syncthing's, for scripts that know only this key.
 	Stignore *TranslatedRules `json:"stignore,omitempty"`
 	// Unmatched lists the patterns of Only that match nothing.
 	Unmatched []string `json:"unmatched,omitempty"`
+}
+
+// Warning is something that a user should know before adding a directory. Notice puts Cause into words, with advice.
+type Warning struct {
+	Cause  *reason.Reason `json:"cause"`
+	Notice string         `json:"notice"`
 }
 
 // FoldersRequest asks for a list of folders.

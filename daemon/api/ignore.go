@@ -43,9 +43,11 @@ type IgnoreRules struct {
 	Version string `json:"version"`
 }
 
-// TranslatedRules describes what became of a directory's .stignore file, or would in a dry run.
+// TranslatedRules describes what became of other sync programs' ignore rules in a directory, or would in a dry run.
 type TranslatedRules struct {
-	// Rules counts Syncthing's rules, including those of included files.
+	// Programs has some of "Syncthing", "Dropbox" and "Nextcloud".
+	Programs []string `json:"programs"`
+	// Rules counts their rules, including those of included files.
 	Rules int `json:"rules"`
 	// File holds the translation, and is relative to the folder. Shared is true if it applies on all
 	// nodes, and false if it applies only on this one.

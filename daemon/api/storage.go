@@ -141,6 +141,8 @@ type FolderEstimate struct {
 	// Reasons is empty for a folder that is too small to matter. Summary is its text.
 	Reasons []*reason.Reason `json:"reasons,omitempty"`
 	Summary string           `json:"summary"`
+	// Warnings are those that adding the directory would return.
+	Warnings []Warning `json:"warnings,omitempty"`
 }
 
 // FileSpace is the room that the older versions of a path take on this node. The path may no longer exist.

@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/adopt"
 	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/manager/movein"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -76,12 +77,14 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	if err != nil {
 		return res, err
 	}
-	var rules *syncthingRules
+	var found movein.Findings
 	if !s.isNamed(previous, name) { // A machine that returns to its folder has moved in before.
-		if rules, err = readSyncthingRules(dir); err != nil {
-			return res, err
+		if found, err = movein.Examine(ctx, root); err != nil {
+			return res, fmt.Errorf("add folder: %w", err)
 		}
 	}
+	rules := rulesToMoveIn(found, dir)
+	res.Warnings = found.Warnings
 	f, joined, err := s.findOrCreate(ctx, name, directoryToSuggest(name, root), dir.Own(), previous, r.DryRun)
 	if voters := cluster.MissingVotersOf(err); voters != nil && previous.IsZero() && s.seemsNew(name, set) {
 		p := mappings.Pending{ID: id.NewFolder(), Name: name, Root: root, Settings: set, Prefer: r.Prefer}
@@ -122,10 +125,10 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 		return res, fmt.Errorf("add folder: %w", err)
 	}
 	if rules != nil {
-		if err := s.placeSyncthingRules(rules, f, joined); err != nil {
+		if err := s.placeRules(rules, f, joined); err != nil {
 			return res, fmt.Errorf("add folder: %w", err)
 		}
-		res.Stignore = &api.TranslatedRules{Rules: rules.Rules, File: string(rules.file), Shared: rules.file == ignore.Name}
+		rules.report(&res)
 	}
 	if joined {
 		return s.joinFolder(ctx, f, res, r.Prefer, set, rules, !previous.IsZero() && previous != f)
@@ -156,7 +159,7 @@ func (s *Service) isNamed(f id.Folder, name string) bool {
 }
 
 // startAdded saves a directory's translated rules, and then starts syncing it.
-func (s *Service) startAdded(f id.Folder, res api.FolderAddResult, set local.Settings, rules *syncthingRules) error {
+func (s *Service) startAdded(f id.Folder, res api.FolderAddResult, set local.Settings, rules *translatedRules) error {
 	if res.ReadOnly {
 		if err := rootdir.ReadOnly(s.home, res.Path).CreateAnnex(); err != nil {
 			return fmt.Errorf("add folder: %w", err)
@@ -169,7 +172,7 @@ func (s *Service) startAdded(f id.Folder, res api.FolderAddResult, set local.Set
 		return err
 	}
 	if rules != nil {
-		s.log.Info("translated Syncthing's ignore rules", "folder", res.Name, "rules", rules.Rules, "file", string(rules.file))
+		s.log.Info("translated ignore rules", "folder", res.Name, "programs", rules.Programs, "rules", rules.Rules, "file", string(rules.file))
 	}
 	if err := s.manager.add(f, res.Name, res.Path, set); err != nil {
 		return err
@@ -242,7 +245,7 @@ const PlanLimit = 100
 // joinFolder starts syncing an existing folder into a directory that may have content. Files
 // that match a version in history are adopted, and prefer decides about the rest. If the
 // directory comes from an unrelated folder, none of its files is deleted.
-func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAddResult, prefer string, set local.Settings, rules *syncthingRules, unrelated bool) (_ api.FolderAddResult, err error) {
+func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAddResult, prefer string, set local.Settings, rules *translatedRules, unrelated bool) (_ api.FolderAddResult, err error) {
 	release, err := s.manager.claimID(f, res.Name)
 	if err != nil {
 		return res, err
@@ -296,7 +299,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 		return res, err
 	}
 	if rules != nil {
-		res.Stignore.AlreadySynced = plan.IgnoredHere
+		res.Translated.AlreadySynced = plan.IgnoredHere
 	}
 	if set.Mode == string(folder.ModeSend) || runtime.GOOS == "windows" { // The directory keeps its permissions.
 		plan.Exposed = adopt.ModeChanges{}

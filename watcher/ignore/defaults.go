@@ -33,6 +33,14 @@ desktop.ini
 .dropbox
 .dropbox.attr
 .dropbox.cache/
+rules.dropboxignore
+.sync_*.db*
+._sync_*.db*
+.csync_journal.db*
+.nextcloudsync.log*
+.nextcloudpermissions.log*
+.owncloudsync.log*
+.*.~[0-9a-f]*[0-9a-f]
 .unison.*.unison.tmp
 `)
 

@@ -52,6 +52,9 @@ var (
 
 // The states of SQLite databases.
 var (
+	Placeholder = define("placeholder", Message{
+		Text: "another sync program has left only a placeholder for this file; have that program download the file",
+	})
 	DatabaseBusy = define("database_busy", Message{
 		Text: "a program keeps this database locked or changing, so no consistent copy can be made; close the program, or use WAL mode",
 	})
@@ -128,6 +131,19 @@ var (
 		Text:     "{count} paths match ignore rules but still sync",
 		Singular: "1 path matches an ignore rule but still syncs",
 		Advice:   "to stop that without deleting anything, run `lockstep folder forget --ignored {folder}`",
+	})
+	OtherProgramSyncs = define1("other_program_syncs", text("program"), Message{
+		Text:   "{program} seems to be syncing this directory still, and two programs can undo each other's changes",
+		Advice: "let it download every file, and then stop it from syncing the directory",
+	})
+	HasPlaceholders = define2("has_placeholders", count, path, Message{
+		Text:     "{count} files, such as {path}, are only placeholders of another sync program, and will not sync",
+		Singular: "{path} is only a placeholder of another sync program, and will not sync",
+		Advice:   "first choose \"Make always available locally\" in Nextcloud, or \"Make available offline\" in Dropbox",
+	})
+	RulesNotTranslated = define1("rules_not_translated", path, Message{
+		Text:   "the ignore rules in {path} are not translated, so files that they match will sync",
+		Advice: "first put the rules that you need into a file named .lockstepignore in the directory that you are adding",
 	})
 	IgnoredHere = define1("ignored_here", count, Message{
 		Text:     "{count} paths of the folder are not synced on this machine, because .lockstep/ignore matches them",

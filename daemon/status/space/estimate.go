@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/manager/movein"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
@@ -81,7 +82,22 @@ func (e *Estimator) Estimate(ctx context.Context, r api.FolderAddRequest) (out a
 		return out, err
 	}
 	p.reflinks = p.household && e.canReflink(&files, p.room.SameDisk)
-	return p.estimate(), nil
+	out = p.estimate()
+	out.Warnings = warningsAbout(ctx, string(r.Path))
+	return out, nil
+}
+
+// warningsAbout returns nil if the directory cannot be examined. Adding it then fails, and says why.
+func warningsAbout(ctx context.Context, path string) []api.Warning {
+	root, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return nil
+	}
+	found, err := movein.Examine(ctx, root)
+	if err != nil {
+		return nil
+	}
+	return found.Warnings
 }
 
 // openNearest opens the directory at path, or its parent if it does not exist. base is its name.

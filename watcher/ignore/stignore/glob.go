@@ -28,6 +28,12 @@ var (
 	longCharacters = []string{strings.Repeat(nonASCII, 2), strings.Repeat(nonASCII, 3), strings.Repeat(nonASCII, 4)}
 )
 
+// Globs returns Lockstep patterns that together match at least what a pattern in Syncthing's syntax does. It fails if
+// the pattern is malformed, or would need too many.
+func Globs(pattern string, foldCase bool) ([]string, error) {
+	return translateGlob(pattern, foldCase, false)
+}
+
 // translateGlob returns Lockstep patterns that together match what a Syncthing pattern does. If that
 // is impossible, they match less for a negated rule, and otherwise more.
 func translateGlob(pattern string, foldCase, negated bool) ([]string, error) {

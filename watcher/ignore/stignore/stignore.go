@@ -82,7 +82,12 @@ func (p *parser) read(name string) (string, error) {
 		return "", fmt.Errorf("%s is included twice", name)
 	}
 	p.seen[name] = true
-	info, err := fs.Stat(p.root, name)
+	return ReadText(p.root, name)
+}
+
+// ReadText reads another program's rule file. It fails unless that is a regular file with at most 1 MiB of UTF-8 text.
+func ReadText(root fs.FS, name string) (string, error) {
+	info, err := fs.Stat(root, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("%s does not exist", name)
 	}
@@ -92,7 +97,7 @@ func (p *parser) read(name string) (string, error) {
 	if !info.Mode().IsRegular() || info.Size() > ignore.MaxBytes {
 		return "", fmt.Errorf("%s is not a regular file of at most 1 MiB", name)
 	}
-	text, err := fs.ReadFile(p.root, name)
+	text, err := fs.ReadFile(root, name)
 	if err != nil {
 		return "", err
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/placeholder"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -55,12 +56,24 @@ func (d *disk) Stat(p id.Path) vfs.Stat {
 	st, ok := d.stats[p]
 	if !ok {
 		st = d.examine(p)
+		if d.hasOnlyPlaceholder(p, st) { // Like an unreadable file, it counts as neither edited nor deleted.
+			d.statErrs[p] = placeholder.Err
+			st = vfs.Stat{Kind: vfs.Other}
+		}
 		d.stats[p] = st
 		if st.Kind == vfs.Symlink {
 			d.linksSeen[p] = time.Now()
 		}
 	}
 	return st
+}
+
+// hasOnlyPlaceholder reports whether another sync program has put a placeholder at p, or beside it in its stead.
+func (d *disk) hasOnlyPlaceholder(p id.Path, st vfs.Stat) bool {
+	if st.Kind == vfs.Absent {
+		return placeholder.Replaces(d.dirs, p)
+	}
+	return placeholder.Is(d.fs, p, st)
 }
 
 // examine returns the stat with which p appears in the plan.

@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/placeholder"
 	"github.com/lockstep-sync/lockstep/internal/sysmem"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -329,7 +330,7 @@ func (in *Ingester) finishReading(r *reading, large bool) {
 	case succeeded || changed:
 		it.state = ready
 	default:
-		in.setState(it, parked, workspace.IOReason(reason.ReadFailed.Code(), r.err))
+		in.setState(it, parked, readFailure(r.err))
 	}
 }
 
@@ -444,8 +445,16 @@ func (in *Ingester) LocalOnly() []id.Path { return slices.Sorted(maps.Keys(in.St
 // ActivePaths returns the paths that Status.Active counts.
 func (in *Ingester) ActivePaths() []id.Path { return slices.Collect(maps.Keys(in.active)) }
 
+// readFailure returns the cause for which a path is parked after err.
+func readFailure(err error) *reason.Reason {
+	if errors.Is(err, placeholder.Err) {
+		return reason.Placeholder()
+	}
+	return workspace.IOReason(reason.ReadFailed.Code(), err)
+}
+
 func isReadError(cause *reason.Reason) bool {
-	return cause.Is(reason.ReadFailed) || cause.Is(reason.DiskFull) || cause.Is(reason.DatabaseBusy)
+	return cause.Is(reason.ReadFailed) || cause.Is(reason.DiskFull) || cause.Is(reason.DatabaseBusy) || cause.Is(reason.Placeholder)
 }
 
 func isDue(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }

@@ -9,7 +9,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/merge/gitrepo"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
-	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -363,7 +362,7 @@ func (p *pass) advanceItem(it *item) {
 		in.drop(it)
 		in.admit(it.next)
 	case readErr != nil:
-		in.setState(it, parked, workspace.IOReason(reason.ReadFailed.Code(), readErr))
+		in.setState(it, parked, readFailure(readErr))
 	case wait == 0:
 		if st.Kind != it.Stat.Kind { // It may have been renamed.
 			in.noteRestart(it)

@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/placeholder"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -106,7 +107,7 @@ func (r *reader) run(ctx context.Context, round *Round) error {
 				file := round.files[i]
 				file.attempted = true
 				file.clones = clones
-				file.err = r.read(ctx, dirs, file)
+				file.err = r.read(ctx, f, dirs, file)
 				if file.isFatal() {
 					return file.err
 				}
@@ -148,7 +149,10 @@ func (r *reading) isFatal() bool {
 // errSync halts the folder, because another fsync of the file would succeed without writing it.
 var errSync = errors.New("failed to flush a file to disk")
 
-func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) error {
+func (r *reader) read(ctx context.Context, f vfs.FS, dirs vfs.DirCache, file *reading) error {
+	if placeholder.Is(f, file.Path, file.Stat) {
+		return placeholder.Err
+	}
 	h, err := dirs.Open(file.Path)
 	if err != nil {
 		if workspace.IsGone(err) || errors.Is(err, vfs.ErrNotSupported) || file.Unprobed {

@@ -23,6 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/placeholder"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -272,6 +273,10 @@ func (a *Adopter) examine(dir *item, name string) *item {
 	}
 	kind := reconcile.KindOf(st)
 	if kind == 0 || !a.selection.Includes(p, kind == entry.Dir) {
+		return nil
+	}
+	if placeholder.Is(a.fs, p, st) {
+		a.unread(p)
 		return nil
 	}
 	l := entry.Location{Parent: dir.row.ID, Name: name}

@@ -159,14 +159,14 @@ function MergePlan({ name, plan, mode }) {
 }
 
 /**
- * translated says what became of Syncthing's ignore rules, if the directory had any.
- * @param {Api.TranslatedRules} [stignore]
+ * translated says what became of other programs' ignore rules, if the directory had any.
+ * @param {Api.TranslatedRules} [rules]
  */
-function translated(stignore) {
-  if (!stignore) return "";
-  const where = stignore.shared ? "on every machine" : "only on this machine";
-  const text = `. Translated Syncthing's .stignore into ${stignore.file}, which applies ${where}`;
-  if (!stignore.already_synced) return text;
+function translated(rules) {
+  if (!rules) return "";
+  const where = rules.shared ? "on every machine" : "only on this machine";
+  const text = `. Translated the ignore rules of ${rules.programs?.join(" and ")} into ${rules.file}, which applies ${where}`;
+  if (!rules.already_synced) return text;
   return `${text}. Matching files that the folder already has do not sync on this machine`;
 }
 
@@ -175,9 +175,10 @@ const fits = (estimate) => estimate.files_fit && estimate.history_fits;
 
 /** @param {{estimate: Api.FolderEstimate}} props */
 function Estimate({ estimate }) {
-  return html`<${Notice} tone=${fits(estimate) ? "info" : "warn"} role="status">
-    <${Sentence} text=${estimate.summary} />
-  <//>`;
+  /** @param {string} tone @param {string} text */
+  const notice = (tone, text) => html`<${Notice} tone=${tone} role="status"><${Sentence} text=${text} /><//>`;
+  const warnings = (estimate.warnings ?? []).map((warning) => notice("warn", warning.notice));
+  return html`${warnings} ${estimate.summary && notice(fits(estimate) ? "info" : "warn", estimate.summary)}`;
 }
 
 /**
@@ -214,7 +215,7 @@ export function AddFolderDialog({ name = "", path }) {
     if (!merge && !estimate) {
       // If the cause of a failure also prevents adding the folder, that explains it better.
       const needed = await call("folder/estimate", request).catch(() => null);
-      if (needed?.summary) {
+      if (needed?.summary || needed?.warnings) {
         setMeasured({ ...needed, request });
         return false;
       }
@@ -239,7 +240,7 @@ export function AddFolderDialog({ name = "", path }) {
       ? `. Nothing in it matches ${result.unmatched.join(", ")}; check Paths to sync in its settings`
       : "";
     const paused = result.cause?.code === "paused" ? ". It syncs when this machine's pause ends" : "";
-    notify(`Added ${titleOf(result.name)}${paused}${unmatched}${translated(result.stignore)}${saved}${next}`);
+    notify(`Added ${titleOf(result.name)}${paused}${unmatched}${translated(result.translated)}${saved}${next}`);
   }
 
   const { status } = useStore(live);
@@ -279,7 +280,7 @@ export function AddFolderDialog({ name = "", path }) {
     />`;
   let submit = "Add";
   if (merge) submit = "Merge";
-  else if (estimate) submit = fits(estimate) ? "Start syncing" : "Add anyway";
+  else if (estimate) submit = fits(estimate) && !estimate.warnings ? "Start syncing" : "Add anyway";
   return html`<${Dialog} title=${name ? `Sync ${titleOf(name)} here` : "Add a folder"} submit=${submit} action=${add}>
     ${catchingUp && html`<p class="muted" role="status">This machine has not heard of every folder yet: ${status?.cluster.notice}</p>`}
     ${merge ? html`<${MergePlan} ...${merge} />` : form} ${estimate && html`<${Estimate} estimate=${estimate} />`}

@@ -8,24 +8,24 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"runtime"
+	"slices"
 
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
+	"github.com/lockstep-sync/lockstep/daemon/manager/movein"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
-	"github.com/lockstep-sync/lockstep/watcher/ignore/stignore"
 )
 
-// syncthingRules is the translated .stignore of a directory that is being added. A nil pointer
+// translatedRules has the ignore rules of other sync programs in a directory that is being added. A nil pointer
 // stands for a directory without rules.
 //
 // The rules always go to ignore.LocalFile, where no undo, rollback or join can remove them. They also
 // become the ignore file of a new folder that has none.
-type syncthingRules struct {
-	stignore.Translation
+type translatedRules struct {
+	movein.Findings
 	root rootdir.Dir
 	// file is where the rules belong, and present is true if they are there already.
 	file    id.Path
@@ -35,28 +35,24 @@ type syncthingRules struct {
 	obsolete bool
 }
 
-// readSyncthingRules translates the .stignore in root. It changes nothing.
-func readSyncthingRules(root rootdir.Dir) (*syncthingRules, error) {
-	if _, err := os.Lstat(filepath.Join(root.Path, stignore.Name)); errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+// rulesToMoveIn returns the rules among what was found in root, or nil if there are none.
+func rulesToMoveIn(found movein.Findings, root rootdir.Dir) *translatedRules {
+	if found.Rules == 0 {
+		return nil
 	}
-	dir, err := os.OpenRoot(root.Path)
-	if err != nil {
-		return nil, fmt.Errorf("add folder: %w", err)
-	}
-	defer dir.Close()
-	translation, err := stignore.Translate(dir.FS(), runtime.GOOS)
-	if err != nil {
-		return nil, reason.Errorf(reason.StignoreUntranslatable(), "add folder: cannot translate Syncthing's ignore rules in %s: %w", root.Path, err)
-	}
-	if translation.Rules == 0 {
-		return nil, nil
-	}
-	return &syncthingRules{Translation: translation, root: root}, nil
+	return &translatedRules{Findings: found, root: root}
 }
 
-// placeSyncthingRules decides where the rules belong. f is the folder to join, if joined is true.
-func (s *Service) placeSyncthingRules(r *syncthingRules, f id.Folder, joined bool) error {
+// report describes the rules in res, once they have been placed.
+func (r *translatedRules) report(res *api.FolderAddResult) {
+	res.Translated = &api.TranslatedRules{Programs: r.Programs, Rules: r.Rules, File: string(r.file), Shared: r.file == ignore.Name}
+	if slices.Contains(r.Programs, movein.Syncthing) {
+		res.Stignore = res.Translated
+	}
+}
+
+// placeRules decides where the rules belong. f is the folder to join, if joined is true.
+func (s *Service) placeRules(r *translatedRules, f id.Folder, joined bool) error {
 	dir, err := vfs.OpenReal(r.root.Path)
 	if err != nil {
 		return err
@@ -90,7 +86,7 @@ func (s *Service) placeSyncthingRules(r *syncthingRules, f id.Folder, joined boo
 }
 
 // parsedAfter returns the rules in text, followed by those of r, for matching. It is nil if there are none.
-func (r *syncthingRules) parsedAfter(text string) *ignore.Rules {
+func (r *translatedRules) parsedAfter(text string) *ignore.Rules {
 	if r != nil {
 		text += string(r.Text)
 	}
@@ -101,7 +97,7 @@ func (r *syncthingRules) parsedAfter(text string) *ignore.Rules {
 }
 
 // removeObsolete replaces an obsolete ignore file with the local rules.
-func (r *syncthingRules) removeObsolete() error {
+func (r *translatedRules) removeObsolete() error {
 	if r == nil || !r.obsolete {
 		return nil
 	}
@@ -112,7 +108,7 @@ func (r *syncthingRules) removeObsolete() error {
 }
 
 // save durably writes the rules. It keeps any that the files have.
-func (r *syncthingRules) save() error {
+func (r *translatedRules) save() error {
 	if r == nil {
 		return nil
 	}
@@ -122,13 +118,13 @@ func (r *syncthingRules) save() error {
 	}
 	for _, file := range files {
 		if err := r.appendTo(file); err != nil {
-			return fmt.Errorf("add folder: save the rules of %s in %s: %w", stignore.Name, file, err)
+			return fmt.Errorf("add folder: save the translated rules in %s: %w", file, err)
 		}
 	}
 	return nil
 }
 
-func (r *syncthingRules) appendTo(file id.Path) error {
+func (r *translatedRules) appendTo(file id.Path) error {
 	dir, err := r.root.Open()
 	if err != nil {
 		return err

@@ -1,0 +1,237 @@
+// Package movein examines a directory that Syncthing, Nextcloud or Dropbox has synced, before it is added. It
+// translates their ignore rules, and finds what the user should hear of first. It changes nothing.
+//
+// Where a translation cannot be exact, it ignores more files, never fewer. The programs' own databases and logs are
+// left to the built-in rules of package ignore. Placeholders are only counted here; the engine keeps them out.
+package movein
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/placeholder"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/watcher"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+)
+
+// The names of the programs, as users and the API see them. Nextcloud includes ownCloud.
+const (
+	Syncthing = "Syncthing"
+	Nextcloud = "Nextcloud"
+	Dropbox   = "Dropbox"
+)
+
+// Findings is what other programs have left in a directory.
+type Findings struct {
+	// Text is a rule file for the directory's root, which stands for Rules rules of Programs. It is empty if Rules is 0.
+	Text     []byte
+	Rules    int
+	Programs []string
+	Warnings []api.Warning
+}
+
+// Examine walks the directory at root, which must be an absolute path without symlinks. It skips what is ignored or
+// unreadable. It fails with reason.StignoreUntranslatable if a rule cannot be translated, and is safe for concurrent use.
+func Examine(ctx context.Context, root string) (Findings, error) {
+	f, err := vfs.OpenReal(root)
+	if err != nil {
+		return Findings{}, err
+	}
+	defer f.Close()
+	files, err := os.OpenRoot(root)
+	if err != nil {
+		return Findings{}, err
+	}
+	defer files.Close()
+	s := &survey{root: root, fs: f, files: files, dirs: vfs.NewDirCache(f), syncing: map[string]bool{}}
+	defer s.dirs.Close()
+	if err := s.walk(ctx, ""); err != nil {
+		return Findings{}, err
+	}
+	s.examineParents()
+	s.examineSettings()
+	return s.findings()
+}
+
+// survey is one call of Examine.
+type survey struct {
+	root  string
+	fs    vfs.FS
+	files *os.Root
+	dirs  vfs.DirCache
+	// rules has Lockstep's rule files along the walk, and the translation so far as its local rules.
+	rules ignore.Set
+
+	found Findings
+	// untranslated has the absolute paths of rule files that apply to the directory, but are not read.
+	untranslated []string
+	// syncing has the programs that still sync the directory, a part of it or a directory around it.
+	syncing          map[string]bool
+	placeholders     int
+	firstPlaceholder id.Path
+}
+
+func (s *survey) walk(ctx context.Context, dir id.Path) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	names, _ := s.fs.ReadDir(dir) // What cannot be listed cannot sync either.
+	if err := s.translateFiles(dir, names); err != nil {
+		return err
+	}
+	if hasOpenJournal(s.fs, dir, names) {
+		s.syncing[Nextcloud] = true
+	}
+	s.rules.Put(dir, watcher.ReadRules(s.fs, dir))
+	defer s.rules.Put(dir, nil)
+	rules := s.rules.In(dir)
+	for _, name := range names {
+		p := dir.Join(name)
+		st, err := s.dirs.Lstat(p)
+		if err != nil || name == id.ReservedName || rules.Match(p, st.Kind == vfs.Dir).Ignored() {
+			continue
+		}
+		if err := s.visit(ctx, p, st); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// visit examines an entry that no rule has ignored so far.
+func (s *survey) visit(ctx context.Context, p id.Path, st vfs.Stat) error {
+	switch {
+	case isMarkedIgnored(s.absolute(p)):
+		text, err := translateMark(p)
+		if err != nil {
+			return s.untranslatable(Dropbox, err)
+		}
+		s.add(Dropbox, text, 1)
+	case st.Kind == vfs.Dir:
+		return s.walk(ctx, p)
+	case placeholder.Is(s.fs, p, st):
+		if s.placeholders == 0 {
+			s.firstPlaceholder = p
+		}
+		s.placeholders++
+	}
+	return nil
+}
+
+// translateFiles translates the rule files among the names in dir.
+func (s *survey) translateFiles(dir id.Path, names []string) error {
+	for _, program := range programs {
+		if !slices.Contains(names, program.ruleFile) {
+			continue
+		}
+		file := dir.Join(program.ruleFile)
+		if dir != "" && !program.hasNestedRules {
+			s.untranslated = append(s.untranslated, s.absolute(file))
+			continue
+		}
+		text, count, err := program.translate(s.files.FS(), file, runtime.GOOS)
+		if err != nil {
+			return s.untranslatable(program.name, err)
+		}
+		if count > 0 {
+			s.add(program.name, text, count)
+			s.rules.SetLocal(ignore.Parse(s.found.Text))
+		}
+	}
+	return nil
+}
+
+// add appends the translation of count rules.
+func (s *survey) add(program string, text []byte, count int) {
+	s.found.Text = append(s.found.Text, text...)
+	s.found.Rules += count
+	if !slices.Contains(s.found.Programs, program) {
+		s.found.Programs = append(s.found.Programs, program)
+	}
+}
+
+func (s *survey) untranslatable(whose string, err error) error {
+	return reason.Errorf(reason.StignoreUntranslatable(), "cannot translate %s's ignore rules in %s: %w", whose, s.root, err)
+}
+
+func (s *survey) absolute(p id.Path) string {
+	return filepath.Join(s.root, filepath.FromSlash(string(p)))
+}
+
+// examineParents matters if the directory is only a part of what another program has synced.
+func (s *survey) examineParents() {
+	for dir := s.root; dir != filepath.Dir(dir); {
+		dir = filepath.Dir(dir)
+		f, err := vfs.OpenReal(dir)
+		if err != nil {
+			continue
+		}
+		names, _ := f.ReadDir("") // A parent need not be readable.
+		if hasOpenJournal(f, "", names) {
+			s.syncing[Nextcloud] = true
+		}
+		_ = f.Close() // It was only read.
+		for _, program := range programs {
+			if slices.Contains(names, program.ruleFile) {
+				s.untranslated = append(s.untranslated, filepath.Join(dir, program.ruleFile))
+			}
+		}
+	}
+}
+
+// examineSettings looks for the directory in the programs' settings for this user.
+func (s *survey) examineSettings() {
+	for _, program := range programs {
+		for _, file := range program.settingsNaming(s.root) {
+			if mayBeRunning(program.processes) {
+				s.syncing[program.name] = true
+			}
+			if program.userRuleFile == "" {
+				continue
+			}
+			rules := filepath.Join(filepath.Dir(file), program.userRuleFile)
+			if _, err := os.Stat(rules); err == nil {
+				s.untranslated = append(s.untranslated, rules)
+			}
+		}
+	}
+}
+
+// maxUntranslated limits the warnings about rule files.
+const maxUntranslated = 5
+
+func (s *survey) findings() (Findings, error) {
+	var all ignore.Set
+	all.Put("", ignore.Parse(s.found.Text))
+	if all.Match(ignore.Name, false).Ignored() { // Otherwise the rules would not reach the other machines.
+		s.found.Text = fmt.Appendf(s.found.Text, "# This file\n!/%s\n", ignore.Name)
+	}
+	if err := ignore.Check(s.found.Text); err != nil {
+		return Findings{}, s.untranslatable("the other program", err)
+	}
+	for _, program := range programs {
+		if s.syncing[program.name] {
+			s.warn(reason.OtherProgramSyncs(program.name))
+		}
+	}
+	if s.placeholders > 0 {
+		s.warn(reason.HasPlaceholders(s.placeholders, string(s.firstPlaceholder)))
+	}
+	for _, file := range s.untranslated[:min(len(s.untranslated), maxUntranslated)] {
+		s.warn(reason.RulesNotTranslated(file))
+	}
+	return s.found, nil
+}
+
+func (s *survey) warn(cause *reason.Reason) {
+	s.found.Warnings = append(s.found.Warnings, api.Warning{Cause: cause, Notice: render.Text(cause)})
+}

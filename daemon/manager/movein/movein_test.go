@@ -1,0 +1,115 @@
+package movein
+
+import (
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+)
+
+// newDir returns a directory with files, each of which is given as PATH=TEXT. In TEXT, $DIR is that directory.
+func newDir(t *testing.T, files ...string) string {
+	t.Helper()
+	root, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		name, text, _ := strings.Cut(file, "=")
+		path := filepath.Join(root, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(strings.ReplaceAll(text, "$DIR", root)), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return root
+}
+
+func TestTranslation(t *testing.T) {
+	// Paths are separated by "|". One that ends with a slash is a directory.
+	for _, c := range []struct{ file, ignored, synced string }{
+		{".sync-exclude.lst=# note\r\n]*.bak\r\nbuild/\r\n", "a.bak|d/a.bak|d/build/", "build|# note|]a.bak.txt"},
+		{".sync-exclude.lst=a/*.o", "a/x.o", "d/a/x.o"},
+		{"[d]/.sync-exclude.lst=*.o\nx/y", "[d]/a.o|[d]/e/a.o|[d]/x/y", "a.o|d/a.o|x/y|[d]/e/x/y"},
+		{`.sync-exclude.lst=\#*#` + "\n!a\n{b,c}\n[x\nIcon\\r", "#a#|!a|{b,c}|[x|Icon\r", "a|b|Icon|Icons"},
+		{".sync-exclude.lst=v[0-9a-f]\nw[^a]\nx?z", "v7|vc|wb|xyz|xäz", "vg|v-|wa|xz"},
+		{".sync-exclude.lst=.*", ".env", ".lockstepignore"},
+		{"rules.dropboxignore=*.log\n!keep.log\n/top\n**/out/", "a.log|d/A.LOG|top|out/|d/out/", "keep.log|d/top|out"},
+		{"rules.dropboxignore=/Apps/**/*.aux\n**/a/b", "Apps/x.aux|Apps/d/e/x.aux|a/b|d/a/b", "x.aux|b"},
+		{"rules.dropboxignore=*.o\n!*/", ".dropbox.cache/", "d.o/"},
+	} {
+		found, err := Examine(t.Context(), newDir(t, c.file))
+		if err != nil {
+			t.Errorf("%q: %v", c.file, err)
+			continue
+		}
+		var rules ignore.Set
+		rules.Put("", ignore.Parse(found.Text))
+		for paths, want := range map[string]bool{c.ignored: true, c.synced: false} {
+			for path := range strings.SplitSeq(paths, "|") {
+				path, isDir := strings.CutSuffix(path, "/")
+				if rules.Match(id.Path(path), isDir).Ignored() != want {
+					t.Errorf("%q: %q is ignored: %v; the translation is\n%s", c.file, path, !want, found.Text)
+				}
+			}
+		}
+	}
+}
+
+func TestUntranslatableRuleIsNamed(t *testing.T) {
+	_, err := Examine(t.Context(), newDir(t, "d/.sync-exclude.lst=a\nb\\nc"))
+	if err == nil || !strings.Contains(err.Error(), "line 2 of d/.sync-exclude.lst") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestWarnings(t *testing.T) {
+	dir := newDir(t, "rules.dropboxignore=a", "part/d/.stignore=b", "part/a.nextcloud= ", "part/b.owncloud= ",
+		"part/notes.nextcloud=text", "part/.sync-exclude.lst=old", "part/old/c.nextcloud= ")
+	found, err := Examine(t.Context(), filepath.Join(dir, "part"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, warning := range found.Warnings {
+		got = append(got, warning.Cause.String())
+	}
+	want := []string{
+		reason.HasPlaceholders(2, "a.nextcloud").String(),
+		reason.RulesNotTranslated(filepath.Join(dir, "part", "d", ".stignore")).String(),
+		reason.RulesNotTranslated(filepath.Join(dir, "rules.dropboxignore")).String(),
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestSettingsNameTheDirectory(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the settings are where Linux has them")
+	}
+	home := newDir(t, "Syncthing/d/a=1", "Dropbox/d/a=1", "Nextcloud/d/a=1", "Nextcloud2/a=1",
+		`.local/state/syncthing/config.xml=<configuration><folder id="x" path="~/Syncthing"/></configuration>`,
+		`.dropbox/info.json={"personal": {"path": "$DIR/Dropbox", "host": 1}}`,
+		".config/Nextcloud/nextcloud.cfg=[Accounts]\n0\\Folders\\1\\localPath=$DIR/Nextcloud/\n")
+	t.Setenv("HOME", home)
+	t.Setenv("XDG_CONFIG_HOME", "")
+	for _, program := range programs {
+		for dir, want := range map[string]int{program.name: 1, program.name + "/d": 1, "": 1, "Nextcloud2": 0} {
+			if files := program.settingsNaming(filepath.Join(home, dir)); len(files) != want {
+				t.Errorf("%s names %q in %q, want %d files", program.name, dir, files, want)
+			}
+		}
+	}
+	if !mayBeRunning([]string{"movein.test"}) || mayBeRunning([]string{"no such program"}) {
+		t.Error("the list of processes is wrong")
+	}
+}
