@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
 // Operations that manage folders.
@@ -113,6 +114,11 @@ type FolderAddResult struct {
 type Warning struct {
 	Cause  *reason.Reason `json:"cause"`
 	Notice string         `json:"notice"`
+}
+
+// NewWarning returns the warning for a cause.
+func NewWarning(cause *reason.Reason) Warning {
+	return Warning{Cause: cause, Notice: render.Text(cause)}
 }
 
 // FoldersRequest asks for a list of folders.

@@ -1771,9 +1771,19 @@ components:
         stignore:
           $ref: "#/components/schemas/TranslatedRules"
           x-omitempty: true
+        translated:
+          $ref: "#/components/schemas/TranslatedRules"
+          x-omitempty: true
         unmatched:
           items:
             type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        warnings:
+          items:
+            $ref: "#/components/schemas/Warning"
           type:
             - array
             - "null"
@@ -1845,6 +1855,13 @@ components:
           type: integer
         summary:
           type: string
+        warnings:
+          items:
+            $ref: "#/components/schemas/Warning"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
       type: object
     FolderFreeRequest:
       additionalProperties: false
@@ -6946,6 +6963,12 @@ components:
           x-omitempty: true
         file:
           type: string
+        programs:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         rules:
           format: int64
           type: integer
@@ -7270,6 +7293,16 @@ components:
         vanishes:
           description: Whether Lockstep runs in a container, and the directory is on none of its volumes.
           type: boolean
+      type: object
+    Warning:
+      additionalProperties: false
+      properties:
+        cause:
+          anyOf:
+            - $ref: "#/components/schemas/Reason"
+            - type: "null"
+        notice:
+          type: string
       type: object
     WebDAVStatus:
       additionalProperties: false

@@ -15,7 +15,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/placeholder"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -233,5 +232,5 @@ func (s *survey) findings() (Findings, error) {
 }
 
 func (s *survey) warn(cause *reason.Reason) {
-	s.found.Warnings = append(s.found.Warnings, api.Warning{Cause: cause, Notice: render.Text(cause)})
+	s.found.Warnings = append(s.found.Warnings, api.NewWarning(cause))
 }

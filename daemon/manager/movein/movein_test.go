@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -69,6 +70,23 @@ func TestUntranslatableRuleIsNamed(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "line 2 of d/.sync-exclude.lst") {
 		t.Errorf("got %v", err)
 	}
+}
+
+func FuzzFilesOfOtherPrograms(f *testing.F) {
+	for _, seed := range []string{"]*.o\n[a-f0-9]/\n\\#", "!a\n**/b\n/", "]", "[z-a]", `{"personal": {"path": "/a"}}`} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		dropboxDirectories(text)
+		syncthingDirectories(text)
+		nextcloudDirectories(text)
+		root := fstest.MapFS{"rules": {Data: text}}
+		_, _, _ = translateDropbox(root, "rules", "linux") // It only must not panic.
+		translated, _, err := translateNextcloud(root, "rules", "windows")
+		if err == nil && strings.Contains(string(translated), "\n!") {
+			t.Errorf("%q has become an exception:\n%s", text, translated)
+		}
+	})
 }
 
 func TestWarnings(t *testing.T) {

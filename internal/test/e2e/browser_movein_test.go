@@ -1,40 +1,20 @@
 package e2e
 
-import (
-	"testing"
+import "testing"
 
-	"github.com/lockstep-sync/lockstep/watcher/ignore"
-)
-
-// The UI says that a new rule matches synced files, and untracks them without deleting them.
-func TestBrowserForgetIgnored(t *testing.T) {
+func TestBrowserMoveIn(t *testing.T) {
 	u := newUITest(t)
-	u.share()
-	u.save(u.desktop, "build.log", "output")
-	u.save(u.laptop, ignore.Name, "*.log\n")
-	u.click(folderName)
-	u.see("Ignore rules match 1 synced path")
-	u.audit("still-synced")
-	u.click("Review and stop syncing")
-	u.see("Nothing is deleted")
-	u.see("build.log")
-	u.audit("forget-ignored")
-	u.click("Stop syncing")
-	u.seeNo("Ignore rules match")
-	lockstep(t, u.ctx, u.desktop, 0, "wait", "--all")
-	u.expect("build.log", "output")
-}
-
-// The folder's page says what this machine's own rules leave out.
-func TestBrowserIgnoredHere(t *testing.T) {
-	u := newUITest(t)
-	u.share()
-	u.save(u.laptop, "build.log", "output")
-	lockstep(t, u.ctx, u.desktop, 0, "folder", "pause", folderName)
-	writeFile(t, u.desktop, ignore.LocalFile, []byte("*.log\n"))
-	lockstep(t, u.ctx, u.desktop, 0, "folder", "resume", folderName)
-	u.click(folderName)
-	u.see("match 1 path of this folder")
-	u.see("Not on this machine")
-	u.audit("ignored-here")
+	addFolder(t, u.ctx, u.laptop)
+	writeFile(t, u.desktop, "photo.jpg.nextcloud", []byte(" "))
+	writeFile(t, u.desktop, "rules.dropboxignore", []byte("*.log\n"))
+	u.signIn(u.desktop)
+	u.click("Sync here")
+	u.fill("Directory", u.desktop.Tree)
+	u.click("Add")
+	u.see("is only a placeholder of another sync program")
+	u.audit("add-placeholders")
+	u.click("Add anyway")
+	u.see("They will be merged")
+	u.click("Merge")
+	u.see("Translated the ignore rules of Dropbox")
 }

@@ -18,7 +18,7 @@ import (
 func TestNextcloudClientLeavesDirectory(t *testing.T) {
 	h := newAppHome(t, 1, 3*time.Minute)
 	d := h.addDesktop("desktop")
-	h.write(d.dir, "work/.sync-exclude.lst", "*.key\nbuild/\nsub/*.o\nv[0-9a-f]\n]*.bak\n")
+	h.write(d.dir, "work/.sync-exclude.lst", "*.key\nbuild/\nwork/sub/*.o\nv[0-9a-f]\n]*.bak\n")
 	for _, path := range []string{"a.key", "work/a", "work/a.key", "work/build/a", "work/sub/a.o", "work/sub/build", "work/d/sub/a.o", "work/vc"} {
 		d.write(path, path)
 	}
@@ -59,9 +59,10 @@ func TestNextcloudClientLeavesDirectory(t *testing.T) {
 	h.run(h.server, "wait --all")
 	restored := filepath.Join(t.TempDir(), "moved")
 	h.run(h.server, "restore moved@head --to "+restored)
+	h.run(h.server, "folder rm moved --yes")
 	uploaded := h.ownFiles()
 	must(t, uploaded.compare("the folder", readTexts(t, restored)))
-	if want := []string{"a.key", "work/a", "work/d/sub/a.o", "work/sub/build"}; !slices.Equal(uploaded.paths(), want) {
+	if want := []string{"a.key", "work/a", "work/d/sub/a.o", "work/sub/a.o", "work/sub/build"}; !slices.Equal(uploaded.paths(), want) {
 		t.Errorf("the client uploaded %q, want %q", uploaded.paths(), want)
 	}
 	entries, err := os.ReadDir(restored)
