@@ -253,6 +253,23 @@ func TestAppsFilesAreNeverDropped(t *testing.T) {
 	app.wantTransfer(404, "MOVE", "docs/.DS_Store", "docs/other")
 }
 
+func TestCachesDoNotStopAMoveBetweenFolders(t *testing.T) {
+	f := newAppFixture(t)
+	const rules = "!@eaDir\n!.localized\n"
+	f.commits(saveOf(".lockstepignore", rules), rules)
+	app := f.addApp("samira", "pc")
+	app.want(403, "PUT", ".localized", "")
+	app.want(403, "MKCOL", "@eaDir", "")
+	app.want(201, "MKCOL", "docs/trip", "")
+	app.want(201, "MKCOL", "docs/trip/@eaDir", "")
+	for _, name := range []string{".localized", "@eaDir/thumb", "photo"} {
+		app.want(201, "PUT", "docs/trip/"+name, "x")
+	}
+	app.wantTransfer(403, "MOVE", "docs/trip/.localized", ".localized")
+	app.wantTransfer(201, "MOVE", "docs/trip", "trip")
+	app.wantListing("trip", "photo")
+}
+
 func TestNameOfAMountIsReserved(t *testing.T) {
 	f := newAppFixture(t)
 	app := f.addApp("samira", "pc")

@@ -1,13 +1,14 @@
 package ignore
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// systemFiles matches what operating systems and other sync tools create for their own use. Rule files
-// override it.
+// systemFiles matches what operating systems, NAS systems and other sync tools create for their own use.
+// Rule files override it.
 var systemFiles = builtIn(`
 lost+found/
 .Trash-[0-9]*/
@@ -20,6 +21,13 @@ lost+found/
 .Spotlight-V100/
 .TemporaryItems/
 .Trashes/
+.localized
+Icon[` + "\r" + `]
+@eaDir
+\#recycle
+\#snapshot
+@Recycle
+.@__thumb
 $RECYCLE.BIN/
 System Volume Information/
 Thumbs.db
@@ -89,5 +97,23 @@ func HasGitLock(p id.Path) bool {
 	return strings.Contains(string(p), ".git/") && matchGit(p+".lock", len(p)-len(p.Base()), false) != nil
 }
 
-// IsCache reports whether name is that of a file manager's cache, which is useless without its directory.
-func IsCache(name string) bool { return name == ".DS_Store" || name == "Thumbs.db" }
+// cacheFiles and cacheDirs are the names under which file managers and NAS systems describe a directory, for example
+// with thumbnails. They are useless without that directory. keptDirs are a NAS's recycle bins and snapshots.
+var (
+	cacheFiles = []string{".DS_Store", "Thumbs.db", ".localized", "Icon\r"}
+	cacheDirs  = []string{"@eaDir", ".@__thumb"}
+	keptDirs   = []string{"#recycle", "@Recycle", "#snapshot"}
+)
+
+// IsCache reports whether p is a cache or is inside one. Nothing in a recycle bin or a snapshot counts, because those
+// hold the user's files.
+func IsCache(p id.Path) bool {
+	inCache := false
+	for name := range strings.SplitSeq(string(p), "/") {
+		if slices.Contains(keptDirs, name) {
+			return false
+		}
+		inCache = inCache || slices.Contains(cacheDirs, name)
+	}
+	return inCache || slices.Contains(cacheFiles, p.Base())
+}

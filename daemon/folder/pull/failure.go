@@ -112,6 +112,7 @@ func (j *Job) resolveFailures() error {
 		case t.State == materialize.Busy && t.Old.Kind == entry.Dir && t.Kind != reconcile.Move:
 			j.puller.resolveNotEmpty(f, t)
 		case t.State == materialize.Raced || t.State == materialize.Blocked:
+			j.puller.removeCacheInWay(f, t)
 			if why := j.puller.obstacle(f, t); why != nil {
 				t.fail(materialize.Result{State: materialize.Blocked, Reason: why})
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // excludes reports whether this node leaves out what is at path.
@@ -41,6 +42,17 @@ func (p *Puller) meetsIgnored(f vfs.FS, t *task) bool {
 		return t.New.Kind != entry.Dir
 	}
 	return t.Kind == reconcile.Move || !isCopy(f, t.Path, st, t.New.Entry)
+}
+
+// removeCacheInWay removes this machine's own cache file from t's path, so that the next attempt succeeds. The folder
+// can have such a file from a release that did not ignore it, and the user should not have to choose between the two.
+func (p *Puller) removeCacheInWay(f vfs.FS, t *task) {
+	if t.New.Kind != entry.File || !ignore.IsCache(t.Path) || p.ws.IsForeign(t.New.ID) || !p.meetsIgnored(f, t) {
+		return
+	}
+	if m := p.opts.Rule(t.Path, false); m.Ignored() && m.Rule.BuiltIn() {
+		_ = f.Unlink(t.Path) // What stays is reported as an obstacle.
+	}
 }
 
 // isCopy reports whether a scan will recognize the ignored file or symlink at path as e.

@@ -179,18 +179,17 @@ func (p *planner) visit(ctx context.Context, path id.Path) error {
 		return p.visitChildren(ctx, path)
 	case st.Kind == vfs.Absent || stillSyncs:
 		return nil
-	case st.Kind == vfs.File && p.goesWithDirectory(path):
-		return nil
-	case !p.Unignored.Includes(path, st.Kind == vfs.Dir):
-		p.stay(path, NotSynced)
-		return nil
 	}
 	committed, _, err := p.folder.At(path, p.head)
 	if err != nil {
 		return err
 	}
+	isUnsynced := committed.Entry.Kind == entry.Absent || !p.Unignored.Includes(path, st.Kind == vfs.Dir)
 	switch {
-	case committed.Entry.Kind == entry.Absent:
+	case isUnsynced && st.Kind == vfs.File && p.goesWithDirectory(path):
+	case isUnsynced && st.Kind == vfs.Dir && p.goesWithDirectory(path):
+		return p.visitChildren(ctx, path) // Anything in it that is not a cache keeps the directory.
+	case isUnsynced:
 		p.stay(path, NotSynced)
 	case p.conflicted[path]:
 		p.stay(path, Conflict)
@@ -206,10 +205,10 @@ func (p *planner) visit(ctx context.Context, path id.Path) error {
 	return nil
 }
 
-// goesWithDirectory reports whether a file is a file manager's cache in a directory that is being freed.
+// goesWithDirectory reports whether a path is the cache of a file manager or a NAS in a directory that is being freed.
 func (p *planner) goesWithDirectory(file id.Path) bool {
 	dir := file.Dir()
-	return ignore.IsCache(file.Base()) && dir.Within(p.Path) && !p.Only.Includes(dir, true)
+	return ignore.IsCache(file) && dir.Within(p.Path) && !p.Only.Includes(dir, true)
 }
 
 func (p *planner) pointsTo(link id.Path, want string) bool {

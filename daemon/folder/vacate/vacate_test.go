@@ -103,6 +103,7 @@ func TestCachesGoWithTheirDirectory(t *testing.T) {
 	foldertest.Run(t, func(t *testing.T, f *foldertest.Folder) {
 		given(f, "write d/gone/a=1 d/stays/b=2")
 		f.Edit("write d/gone/.DS_Store=x d/gone/Thumbs.db=x d/stays/Thumbs.db=x")
+		f.Edit("write d/gone/@eaDir/a/thumb=x")
 		remove(t, f, plan(t, f, "1"), "d/ d/stays/ d/stays/Thumbs.db=x d/stays/b=2", "d/stays/b changed")
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // maxTransfers is how many copies and moves between folders one person runs at a time. Each holds its list of entries
@@ -146,7 +147,11 @@ func (t *transferPlan) copyAll(ctx context.Context, replaced api.DriveEntry, isE
 			return err
 		}
 	}
+	var leftOut id.Path
 	for _, item := range t.copies {
+		if leftOut != "" && item.path.Below(leftOut) {
+			continue
+		}
 		change := api.DriveChange{Action: api.DriveMakeDirectory, Path: api.RawPath(item.path), ModTime: item.entry.ModTime}
 		if item.entry.Kind == api.DriveFile {
 			change.Action = api.DriveSave
@@ -154,7 +159,12 @@ func (t *transferPlan) copyAll(ctx context.Context, replaced api.DriveEntry, isE
 			change.Base = &base
 			change.Exclusive = isExclusive
 		}
-		if _, err := t.to.access.Change(ctx, change, t.from.access.download(ctx, item.entry)); err != nil {
+		_, err := t.to.access.Change(ctx, change, t.from.access.download(ctx, item.entry))
+		// The source may have caches from before they were ignored. They must not stop the user's own files.
+		isIncidentalCache := item.path != t.to.path && ignore.IsCache(item.path)
+		if isIncidentalCache && api.DriveCode(err) == reason.DriveIgnored.Code() {
+			leftOut = item.path
+		} else if err != nil {
 			return err
 		}
 	}

@@ -26,7 +26,7 @@ func (c *call) mayDrop() bool { return !c.files.IsApp() && isDesktopMetadata(c.p
 // create it. No other file ever is.
 func isDesktopMetadata(path id.Path) bool {
 	switch path.Base() {
-	case ".DS_Store", "Thumbs.db", "desktop.ini":
+	case ".DS_Store", "Thumbs.db", "desktop.ini", ".localized", "Icon\r":
 		return true
 	}
 	return strings.HasPrefix(path.Base(), "._")

@@ -146,6 +146,9 @@ func TestLocksAndDesktopMetadataCreateNoFiles(t *testing.T) {
 	l := newMachine(t).start("").writer()
 	token := l.want(201, "LOCK", "a", lockBody).header.Get("Lock-Token")
 	l.want(201, "PUT", ".DS_Store", "x")
+	l.want(201, "PUT", ".localized", "")
+	l.want(201, "PUT", "Icon%0D", "")
+	l.want(403, "MKCOL", "@eaDir", "")
 	l.want(201, "PUT", "._a", "x")
 	l.want(204, "DELETE", "._a", "")
 	for _, name := range []string{"Thumbs.db", "desktop.ini"} {

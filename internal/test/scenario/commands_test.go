@@ -318,7 +318,7 @@ func parseEntry(spec string) (path, kind, text string) {
 // Scripts abbreviate " (conflict b r12)" as "@b".
 var (
 	longMarker  = regexp.MustCompile(` \(conflict (.) r\d+\)`)
-	shortMarker = regexp.MustCompile(`@(.)`)
+	shortMarker = regexp.MustCompile(`@([a-z])\b`)
 )
 
 func (n *node) path(p string) string {

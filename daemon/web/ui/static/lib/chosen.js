@@ -7,8 +7,8 @@ import { useEffect, useRef, useState } from "./view.js";
  * @property {string} name A relative path. That of an empty directory ends in a slash.
  */
 
-// File managers leave these in directories without showing them, and folders ignore them.
-const LITTER = /\/(\.DS_Store|\._[^/]*|Thumbs\.db|desktop\.ini)$/;
+// File managers and NAS systems leave these in directories without showing them, and folders ignore them.
+const LITTER = /\/(\.DS_Store|\._[^/]*|\.localized|Icon\r|Thumbs\.db|desktop\.ini)$|\/(@eaDir|\.@__thumb)\//;
 
 /** @param {Chosen[]} chosen */
 const withoutLitter = (chosen) => chosen.filter(({ name }) => !LITTER.test(name));
