@@ -16,13 +16,14 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 func newFolderAddCommand(a *app) *cobra.Command {
-	var name, prefer, only, mode string
-	var dryRun bool
+	var name, prefer string
+	var choices api.FolderAddRequest
 	cmd := &cobra.Command{
 		Use:   "add PATH",
 		Short: "Start syncing a directory",
@@ -58,19 +59,20 @@ when enough are back.`,
 		Example: `  lockstep folder add ~/Documents --name docs --dry-run`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runFolderAdd(cmd.Context(), a, args[0], name, prefer, only, mode, dryRun)
+			return runFolderAdd(cmd.Context(), a, args[0], name, prefer, choices)
 		},
 	}
 	cmd.Flags().StringVar(&name, "name", "", "folder `NAME` (default: based on the directory name)")
 	cmd.Flags().StringVar(&prefer, "prefer", "", "`SIDE` to keep if files differ: cluster, mine or both")
-	cmd.Flags().StringVar(&only, "only", "", "sync only paths that match `PATTERNS` (see \"folder set\")")
-	cmd.Flags().StringVar(&mode, "mode", "", "`DIRECTION` in which this machine syncs: both, send or receive (default: both)")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the comparison without changing anything")
+	cmd.Flags().StringVar(&choices.Only, "only", "", "sync only paths that match `PATTERNS` (see \"folder set\")")
+	cmd.Flags().StringVar(&choices.Mode, "mode", "", "`DIRECTION` in which this machine syncs: both, send or receive (default: both)")
+	cmd.Flags().StringVar(&choices.Permissions, "permissions", "", "`SOURCE` of permissions here: sync, or local for the umask and default ACLs (default: sync)")
+	cmd.Flags().BoolVar(&choices.DryRun, "dry-run", false, "show the comparison without changing anything")
 	addYesFlag(a, cmd)
 	return cmd
 }
 
-func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only, mode string, dryRun bool) error {
+func runFolderAdd(ctx context.Context, a *app, path, name, prefer string, choices api.FolderAddRequest) error {
 	svc, err := a.daemon.service()
 	if err != nil {
 		return err
@@ -79,9 +81,10 @@ func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only, mode st
 	if err != nil {
 		return err
 	}
-	r.DryRun = dryRun
-	r.Only = only
-	r.Mode = mode
+	r.DryRun = choices.DryRun
+	r.Only = choices.Only
+	r.Mode = choices.Mode
+	r.Permissions = choices.Permissions
 	res, err := confirmAndAdd(ctx, a, svc, "folder add", r)
 	if err != nil {
 		return err
@@ -94,6 +97,9 @@ func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only, mode st
 func confirmAndAdd(ctx context.Context, a *app, svc api.Service, label string, r api.FolderAddRequest) (api.FolderAddResult, error) {
 	estimate, err := announceSpace(ctx, a, svc, r)
 	if err != nil {
+		return api.FolderAddResult{}, err
+	}
+	if r.Permissions, err = choosePermissions(ctx, a, r); err != nil {
 		return api.FolderAddResult{}, err
 	}
 	asked, err := confirmMerge(ctx, a, svc, r)
@@ -114,6 +120,20 @@ func confirmAndAdd(ctx context.Context, a *app, svc api.Service, label string, r
 	}
 	res.Space = estimate
 	return res, err
+}
+
+// choosePermissions returns the permissions setting for r. On a terminal, it asks about a directory that is set up for
+// several users. Suggesting the setting afterwards is second best, because files have begun to arrive by then.
+func choosePermissions(ctx context.Context, a *app, r api.FolderAddRequest) (string, error) {
+	isOpen := r.Permissions == "" && r.Mode != "send" && !r.DryRun
+	if !isOpen || !a.prompt.ShouldAsk() || !attrs.IsMultiUser(string(r.Path)) {
+		return r.Permissions, nil
+	}
+	yes, err := a.prompt.AskYesNo(ctx, "This directory is set up for several users. Let it decide the permissions of new files, so that they can edit them?")
+	if err != nil || !yes {
+		return "sync", err
+	}
+	return api.PermissionsLocal, nil
 }
 
 // announceSpace says how much space r will need, and warns of other sync programs. It asks whether to go on if
@@ -217,6 +237,13 @@ func printJoined(w io.Writer, res api.FolderAddResult) error {
 	}
 	if res.ReadOnly {
 		fmt.Fprintln(w, "the directory is read-only, so its .lockstep directory is in Lockstep's home; syncing stops while its disk is away")
+	}
+	if res.SuggestLocalPermissions {
+		advice := "run:\n  " + render.CommandLocalPermissions(res.Name)
+		if res.DryRun {
+			advice = "add it with --permissions local"
+		}
+		fmt.Fprintln(w, "the directory is set up for several users; to let them edit files from other machines,", advice)
 	}
 	warnUnmatched(w, res.Unmatched)
 	if res.Translated != nil {

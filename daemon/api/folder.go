@@ -73,6 +73,8 @@ type FolderAddRequest struct {
 	Only string `json:"only,omitempty"`
 	// Mode is "both", "send" or "receive". Empty means "both". A read-only directory needs "send".
 	Mode string `json:"mode,omitempty"`
+	// Permissions is "sync" or "local"; see SettingPermissions. Empty means "sync".
+	Permissions string `json:"permissions,omitempty"`
 	// DryRun returns the plan without adding the folder.
 	DryRun bool `json:"dry_run,omitempty"`
 }
@@ -94,6 +96,9 @@ type FolderAddResult struct {
 	Mode string `json:"mode,omitempty"`
 	// ReadOnly is true if the directory cannot be written, so that its marker is kept in the home.
 	ReadOnly bool `json:"read_only,omitempty"`
+	// SuggestLocalPermissions is true if the directory is set up for several users, and the request has left
+	// permissions synced without choosing that.
+	SuggestLocalPermissions bool `json:"suggest_local_permissions,omitempty"`
 	// Plan compares the directory with the existing folder. It is nil for a new folder.
 	Plan *FolderPlan `json:"plan,omitempty"`
 	// Space is the result of OpFolderEstimate. Only the CLI sets it.

@@ -95,6 +95,14 @@ With auto (the default), store the folder's whole history here if that is
 needed for "copies". With full, always store it. With thin, leave it to
 other machines and backups.`,
 	})
+	SettingPermissions = folderSetting(FolderSettingSpec{
+		Key: "permissions", Scope: ScopeNode,
+		Values: "sync|local", Default: "sync",
+		Effect: `
+With local, the umask and default ACLs decide the permissions of new files
+here, as a Samba share needs. Changes to permissions are then neither sent
+nor applied. The default is sync.`,
+	})
 	SettingPrivileged = folderSetting(FolderSettingSpec{
 		Key: "privileged", Scope: ScopeNode,
 		Values: "false|true", Default: "false",
@@ -104,6 +112,9 @@ syncs, and send changes to them. The daemon must run as root. With
 xattrs=true, any member can then install programs with capabilities here.`,
 	})
 )
+
+// PermissionsLocal is the value of SettingPermissions that leaves permissions to the machine.
+const PermissionsLocal = "local"
 
 var folderSettings []FolderSettingSpec
 

@@ -119,9 +119,10 @@ type Options struct {
 	OnDisk id.Revision
 	// Thin is true for history=thin.
 	Thin bool
-	// SharedAttrs and Privileged are described at workspace.Workspace.
-	SharedAttrs attrs.Scope
-	Privileged  bool
+	// SharedAttrs, Privileged and LocalPermissions are described at workspace.Workspace.
+	SharedAttrs      attrs.Scope
+	Privileged       bool
+	LocalPermissions bool
 	// ScanEvery and Settle are passed to the watcher.
 	ScanEvery time.Duration
 	Settle    settle.Config
@@ -138,7 +139,7 @@ func (o Options) workspace() *workspace.Workspace {
 		Log:   cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "folder", "folder", o.ID),
 		Trace: trace.New(), OpenRoot: o.FS, Room: o.Room, Reserve: o.Reserve, CacheRoom: o.CacheRoom, Online: o.Online,
 		IsKeeper: o.IsKeeper, HeldBack: o.HeldBack, SharedAttrs: o.SharedAttrs, Privileged: o.Privileged,
-		CheckDatabase: o.CheckDatabase, Household: o.Household,
+		CheckDatabase: o.CheckDatabase, Household: o.Household, LocalPermissions: o.LocalPermissions,
 	}
 	if o.Guest != nil {
 		ws.Guest = true

@@ -21,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/manager/movein"
+	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -39,6 +40,9 @@ func (s *Service) FolderAdd(ctx context.Context, r api.FolderAddRequest) (api.Fo
 	}
 	if r.Mode != "" && !isListedValue(api.SettingMode, r.Mode) {
 		return api.FolderAddResult{DryRun: r.DryRun}, reason.Errorf(reason.InvalidRequest(), "add folder: invalid mode %q: use both, send or receive", r.Mode)
+	}
+	if r.Permissions != "" && !isListedValue(api.SettingPermissions, r.Permissions) {
+		return api.FolderAddResult{DryRun: r.DryRun}, reason.Errorf(reason.InvalidRequest(), "add folder: invalid permissions %q: use sync or local", r.Permissions)
 	}
 	if res, found, err := s.completePending(ctx, r, only); found || err != nil {
 		return res, err
@@ -72,7 +76,7 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 		return res, fmt.Errorf("add folder: %w", err)
 	}
 	defer release()
-	applyMode(&set, r.Mode)
+	applyChoices(&set, r)
 	dir, err := s.manager.chooseDir(root, set.Mode, !previous.IsZero())
 	if err != nil {
 		return res, err
@@ -88,7 +92,9 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	f, joined, err := s.findOrCreate(ctx, name, directoryToSuggest(name, root), dir.Own(), previous, r.DryRun)
 	if voters := cluster.MissingVotersOf(err); voters != nil && previous.IsZero() && s.seemsNew(name, set) {
 		p := mappings.Pending{ID: id.NewFolder(), Name: name, Root: root, Settings: set, Prefer: r.Prefer}
-		return postponedResult(p, voters, r.DryRun), s.pending.postpone(p, dir, r.DryRun)
+		res = postponedResult(p, voters, r.DryRun)
+		res.SuggestLocalPermissions = r.Permissions == "" && needsLocalPermissions(root, set)
+		return res, s.pending.postpone(p, dir, r.DryRun)
 	}
 	if err != nil {
 		return res, err
@@ -116,9 +122,10 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 			before.Settings.Only = set.Only
 		}
 		set = before.Settings
-		applyMode(&set, r.Mode)
+		applyChoices(&set, r)
 	}
 	res.Mode = set.Mode
+	res.SuggestLocalPermissions = r.Permissions == "" && needsLocalPermissions(root, set)
 	res.ReadOnly = dir.IsReadOnly()
 	res.Unmatched, err = s.unmatched(ctx, f, root, set.Only)
 	if err != nil {
@@ -145,11 +152,20 @@ func leadsTo(path, root string) bool {
 	return err == nil && resolved == root
 }
 
-// applyMode changes the direction in set, unless mode is empty.
-func applyMode(set *local.Settings, mode string) {
-	if mode != "" {
-		applySettings(set, map[string]string{api.SettingMode: mode})
+// applyChoices changes the direction and the permissions in set, unless r leaves them empty.
+func applyChoices(set *local.Settings, r api.FolderAddRequest) {
+	if r.Mode != "" {
+		applySettings(set, map[string]string{api.SettingMode: r.Mode})
 	}
+	if r.Permissions != "" {
+		applySettings(set, map[string]string{api.SettingPermissions: r.Permissions})
+	}
+}
+
+// needsLocalPermissions reports whether files from other machines would lock out the other users of root.
+func needsLocalPermissions(root string, set local.Settings) bool {
+	appliesModes := set.Permissions != api.PermissionsLocal && set.Mode != string(folder.ModeSend)
+	return appliesModes && attrs.IsMultiUser(root)
 }
 
 // isNamed reports whether the cluster's folder with the given name is f.
@@ -265,6 +281,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 		}
 	}
 	ws := &workspace.Workspace{ID: f, Root: res.Path, Self: s.opts.Members.Self(), Machine: s.machine, Local: s.local, Chunks: s.chunks, Log: s.log}
+	ws.LocalPermissions = set.Permissions == api.PermissionsLocal
 	ws.OpenRoot = func(root string) (vfs.FS, error) { return rootdir.Find(s.home, root).Open() }
 	kept, err := rootdir.KeptRules(s.home, res.Path)
 	if err != nil {
@@ -301,7 +318,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 	if rules != nil {
 		res.Translated.AlreadySynced = plan.IgnoredHere
 	}
-	if set.Mode == string(folder.ModeSend) || runtime.GOOS == "windows" { // The directory keeps its permissions.
+	if set.Mode == string(folder.ModeSend) || ws.LocalPermissions || runtime.GOOS == "windows" { // The directory keeps its permissions.
 		plan.Exposed = adopt.ModeChanges{}
 		plan.OtherMode = adopt.ModeChanges{}
 	}

@@ -252,7 +252,7 @@ func (s *Service) completePending(ctx context.Context, r api.FolderAddRequest, o
 		p.Root = root
 		p.Name = s.folders.NameFor(cmp.Or(r.Name, p.Name), root)
 		p.Prefer = r.Prefer
-		applyMode(&p.Settings, r.Mode)
+		applyChoices(&p.Settings, r)
 		if r.Only != "" {
 			p.Settings.Only = only
 		}

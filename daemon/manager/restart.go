@@ -35,6 +35,11 @@ func (m *Manager) updateSettings(ctx context.Context, f id.Folder, cause error, 
 	if next.Only != old.Only {
 		return m.updateOnly(ctx, f, cause, old, next, func() error { return nil })
 	}
+	if e := m.folders.Engine(f); e != nil && next.Permissions != old.Permissions {
+		// A recent chmod belongs under the setting that it was made with. If the folder cannot be scanned now, as
+		// during a pause, the new setting decides.
+		_ = e.Capture(ctx)
+	}
 	return m.engines.restart(f, cause, func() error {
 		b := m.local.NewBatch()
 		b.SetSettings(f, next)

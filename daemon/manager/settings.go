@@ -252,3 +252,9 @@ func (s *Service) settingsOf(f id.Folder) (res api.FolderSettings, err error) {
 	maps.Copy(options, rec.Options)
 	return api.FolderSettings{Name: rec.Name, ID: f.String(), Settings: showSettings(options, own)}, err
 }
+
+// NeedsLocalPermissions reports whether to suggest permissions=local for the folder f, which this node syncs to root.
+func (r *Registry) NeedsLocalPermissions(f id.Folder, root string) bool {
+	set, err := r.local.Settings(f)
+	return err == nil && needsLocalPermissions(root, set)
+}

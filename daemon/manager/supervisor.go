@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
 	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
@@ -170,7 +171,8 @@ func (s *supervisor) newRunner(f id.Folder, root string) (*runner, error) {
 		Mode: folder.Mode(set.Mode), Only: only, Paused: paused, OnDisk: set.OnDisk,
 		Thin:        set.History == HistoryThin,
 		SharedAttrs: shared, Privileged: set.Privileged == "true" && os.Geteuid() == 0,
-		CacheRoom: s.opts.CacheRoom, Online: s.opts.Peers.Online,
+		LocalPermissions: set.Permissions == api.PermissionsLocal,
+		CacheRoom:        s.opts.CacheRoom, Online: s.opts.Peers.Online,
 		HeldBack:  func() bool { return s.opts.HeldBack != nil && s.opts.HeldBack(f) },
 		HasLeader: s.hasLeader, CheckDatabase: s.opts.CheckDatabase,
 		Lacking:    func() { s.opts.Peers.AwaitProgress(f) }, // Not every peer reports unasked that it has got further.

@@ -190,6 +190,7 @@ func (d *Diagnostics) folderFacts(ctx context.Context, f id.Folder, e *folder.En
 	if facts.Err == nil && !facts.ReadOnly { // never write to a directory that has no folder marker
 		facts.Disk = doctor.InspectDisk(info.Root)
 		facts.FS, facts.FSErr = doctor.Probe(info.Root)
+		facts.NeedsLocalPermissions = d.Folders.NeedsLocalPermissions(f, info.Root)
 	}
 	facts.Clashes, facts.MoreClashes, err = doctor.Clashes(func(each func(string) error) error {
 		return folderView.Tree("", info.Head.Revision, func(x meta.Version) error {

@@ -51,6 +51,7 @@ type Folders interface {
 	Resolve(api.Target) (meta.Folder, *folder.Engine, id.Path, error)
 	WaitKnown(context.Context)
 	ResumeRemounted(context.Context)
+	NeedsLocalPermissions(f id.Folder, root string) bool
 }
 
 // Process describes the running daemon.

@@ -1727,6 +1727,9 @@ components:
               required:
                 - b64
               type: object
+        permissions:
+          type: string
+          x-omitempty: true
         prefer:
           type: string
           x-omitempty: true
@@ -1770,6 +1773,9 @@ components:
           x-omitempty: true
         stignore:
           $ref: "#/components/schemas/TranslatedRules"
+          x-omitempty: true
+        suggest_local_permissions:
+          type: boolean
           x-omitempty: true
         translated:
           $ref: "#/components/schemas/TranslatedRules"

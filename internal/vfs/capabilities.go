@@ -14,6 +14,8 @@ import (
 type Capabilities struct {
 	// These properties cannot be stored.
 	NoPermissions, NoOwners, NoXattrs, NoSymlinks, NoModTimes bool
+	// LocalPermissions is true if modes can be stored, but the user has chosen not to sync them. Probe never sets it.
+	LocalPermissions bool
 
 	// Precision is the resolution of timestamps, or 0 for a nanosecond.
 	Precision time.Duration

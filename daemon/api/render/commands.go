@@ -45,6 +45,11 @@ func CommandSetServer(machine string) string {
 	return shell.Commandf("lockstep machine set %s server=true", machine).String()
 }
 
+// CommandLocalPermissions leaves the permissions in a folder to this machine.
+func CommandLocalPermissions(folder string) string {
+	return shell.Commandf("lockstep folder set %s permissions=local", folder).String()
+}
+
 // CommandSetAddress corrects the address of a machine.
 func CommandSetAddress(machine string) string {
 	return shell.Commandf("lockstep machine set %s address=HOST:PORT", machine).String()

@@ -16,6 +16,8 @@ type Settings struct {
 	Only string `json:"only,omitempty"`
 	// History is "full", "thin", or "" for auto.
 	History string `json:"history,omitempty"`
+	// Permissions is "local" if this node neither sends nor applies modes.
+	Permissions string `json:"permissions,omitempty"`
 	// Privileged is "true" if this node applies owners and privileged extended attributes.
 	Privileged string `json:"privileged,omitempty"`
 	// Paused stops syncing. OnDisk is the revision that had been applied by then.
@@ -32,6 +34,8 @@ func (s *Settings) Field(key string) *string {
 		return &s.Only
 	case "history":
 		return &s.History
+	case "permissions":
+		return &s.Permissions
 	case "privileged":
 		return &s.Privileged
 	}

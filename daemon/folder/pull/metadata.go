@@ -15,6 +15,9 @@ import (
 // want returns the entry to install, with the mode bits that belong to this machine.
 func (t *task) want() entry.Entry {
 	e, old := t.New.Entry.WithoutLocation(), t.previous().Old
+	if t.job.ws.LocalPermissions {
+		return withLocalMode(e, old.Stat)
+	}
 	e.Mode = vfs.WithoutSetID(e.Mode)
 	hadFile := old.Stat.Kind == vfs.File || old.Aside.Path != ""
 	if t.job.ws.Guest {
@@ -28,6 +31,25 @@ func (t *task) want() entry.Entry {
 		onDisk := cmp.Or(old.Stat.Mode, old.Aside.Mode)
 		withheld := (old.Mode &^ onDisk) & 0o77 // See attrs.Preserve.
 		e.Mode &^= withheld
+	}
+	return e
+}
+
+// withLocalMode returns e with the mode of the entry that it updates, which has the stat onDisk. If there is none,
+// it has the mode that a program would ask for, which materialize.Item.LocalMode then narrows.
+func withLocalMode(e entry.Entry, onDisk vfs.Stat) entry.Entry {
+	const ownerExecute = 0o100
+	switch {
+	case e.Kind == entry.Symlink:
+	case e.Kind == entry.Dir && onDisk.Kind == vfs.Dir:
+		e.Mode = onDisk.Mode
+		e.ModTime = entry.Time{}
+	case e.Kind == entry.File && onDisk.Kind == vfs.File:
+		e.Mode = vfs.WithoutSetID(onDisk.Mode)
+	case e.Kind == entry.Dir || e.Mode&ownerExecute != 0:
+		e.Mode = 0o777
+	default:
+		e.Mode = 0o666
 	}
 	return e
 }
@@ -56,11 +78,15 @@ func canChangeInPlace(f vfs.FS, st vfs.Stat) bool {
 
 // markReplacements finds the tasks whose attributes cannot be changed in place.
 func (j *Job) markReplacements(f vfs.FS) {
+	applied := entry.Mode | entry.ModTime
+	if j.ws.LocalPermissions {
+		applied = entry.ModTime
+	}
 	for _, t := range j.tasks {
 		if !t.pending() || t.Kind != reconcile.Install || t.New.Kind == entry.Dir || t.writes() {
 			continue
 		}
-		if t.Old.Diff(t.New.Attributes)&(entry.Mode|entry.ModTime) != 0 || t.attrsToApply() != 0 {
+		if t.Old.Diff(t.New.Attributes)&applied != 0 || t.attrsToApply() != 0 {
 			st, err := f.Lstat(t.Path)
 			t.replace = err == nil && !canChangeInPlace(f, st)
 		}

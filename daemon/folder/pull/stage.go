@@ -329,6 +329,7 @@ func (j *Job) download(ctx context.Context) (err error) {
 			Path: t.Path, Expect: old.Stat, Tag: t, Replace: t.replace, Adjust: t.adjuster(), InUse: t.previous().inUse(),
 			CopyOf: old.Aside.Path, Want: t.want(), Version: materialize.Version{ID: t.New.ID, Version: t.New.Version},
 			Was: old.Entry.WithoutLocation(), WasVersion: materialize.Version{ID: old.ID, Version: old.Version},
+			LocalMode: j.ws.LocalPermissions,
 		}
 		if name := rules.OriginalName(t.New.Name); old.Aside.Path == "" && name != t.New.Name && id.Path(name).Check() == nil {
 			items[i].CopyOf = t.Path.Dir().Join(name)

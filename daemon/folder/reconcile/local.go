@@ -332,7 +332,7 @@ func (p *localPlanner) observe(at *site, st vfs.Stat) {
 
 // assignID gives a new entry the ID of an identical one in the head, or else a new ID.
 func (p *localPlanner) assignID(at *site) {
-	if p.Guest {
+	if p.Guest || p.Capabilities.LocalPermissions {
 		at.new.Mode = guestMode(at.new.Kind)
 	}
 	v := p.committedAt(at, at.new.Location)

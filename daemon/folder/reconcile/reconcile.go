@@ -252,7 +252,7 @@ func AttributesOf(st vfs.Stat) entry.Attributes {
 // Unstorable returns the attributes that a filesystem cannot store. A change to one of them alone is
 // never proposed. That includes coarse times, which FAT also shifts when the time zone changes.
 func Unstorable(c vfs.Capabilities) (fields entry.Fields) {
-	if c.NoPermissions {
+	if c.NoPermissions || c.LocalPermissions {
 		fields |= entry.Mode
 	}
 	if c.NoModTimes || c.CoarseTimes() {

@@ -60,6 +60,8 @@ type Workspace struct {
 	// applies those that need root.
 	SharedAttrs attrs.Scope
 	Privileged  bool
+	// LocalPermissions is true if this node neither sends nor applies modes.
+	LocalPermissions bool
 	// Guest is true if the folder is another person's. Trusted is true if that person may then install
 	// symlinks, Git directories and executable files.
 	Guest, Trusted bool
@@ -92,7 +94,7 @@ func (w *Workspace) Open() (vfs.FS, error) {
 	if err := watcher.CheckOpened(f, w.ID); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	if known, ok := f.(selfDescribing); ok && w.probed.Load() && known.Capabilities() != w.Capabilities() {
+	if known, ok := f.(selfDescribing); ok && w.probed.Load() && w.withSettings(known.Capabilities()) != w.Capabilities() {
 		return nil, errors.Join(ErrOtherFilesystem, f.Close())
 	}
 	return vfs.Adapt(f, w.Capabilities()), nil
@@ -144,9 +146,15 @@ func (w *Workspace) Probe() {
 // Capabilities describes the folder's filesystem. It does not change while the folder's loop runs.
 func (w *Workspace) Capabilities() vfs.Capabilities {
 	if c := w.capabilities.Load(); c != nil {
-		return *c
+		return w.withSettings(*c)
 	}
-	return vfs.Capabilities{}
+	return w.withSettings(vfs.Capabilities{})
+}
+
+// withSettings returns c with the part that the user chooses.
+func (w *Workspace) withSettings(c vfs.Capabilities) vfs.Capabilities {
+	c.LocalPermissions = w.LocalPermissions
+	return c
 }
 
 // SetCapabilities sets the result of Capabilities.

@@ -121,7 +121,9 @@ type Folder struct {
 	Disk         Disk
 	FS           *vfs.Capabilities
 	FSErr        error // error from Probe
-	Clashes      []Clash
+	// NeedsLocalPermissions is true if Root is set up for several users, but gets other machines' permissions.
+	NeedsLocalPermissions bool
+	Clashes               []Clash
 	// MoreClashes is true if Clashes is truncated.
 	MoreClashes bool
 	// While there is no quorum, Waiting counts the paths that cannot sync until it returns, and QueueFull is true if no

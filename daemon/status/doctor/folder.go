@@ -78,6 +78,11 @@ func checkFilesystem(f Facts) []api.Finding {
 		default:
 			out = append(out, features(f.OS, x)...)
 		}
+		if x.NeedsLocalPermissions {
+			finding := note("%s is set up for several users, but files from other machines keep their permissions, so those users may be unable to edit them", x.Root)
+			finding = withFix(finding, "leave the permissions of new files to this machine")
+			out = append(out, about(x.Name, withCommand(finding, render.CommandLocalPermissions(x.Name))))
+		}
 	}
 	return orDefault(out, ok("no folders"))
 }

@@ -102,6 +102,52 @@ func TestMetadataIsKeptAndInherited(t *testing.T) {
 	p.check(p.a, "cd share; getfacl -n d d/small big | grep -v file:", want)
 }
 
+func TestLocalPermissions(t *testing.T) {
+	requireRoot(t)
+	requirePrograms(t, "setfacl")
+	p := newMetadataPair(t)
+	const suggestion = "permissions=local"
+	start := p.change(p.b, "mkdir acl plain; echo 1 >old; echo 1 >private; chmod 600 private")
+	p.output(p.a, "chmod 2775 .")
+	doctor := func() string {
+		r, err := p.a.Run(p.ctx, "doctor")
+		must(t, err)
+		return r.Stdout
+	}
+	if got := doctor(); !strings.Contains(got, suggestion) {
+		t.Errorf("doctor does not suggest the setting:\n%s", got)
+	}
+	lockstep(t, p.ctx, p.a, 0, "folder", "set", folderName, suggestion)
+	if got := doctor(); strings.Contains(got, suggestion) {
+		t.Errorf("doctor still suggests the setting:\n%s", got)
+	}
+	if now := p.change(p.a, "chgrp 61003 acl; chmod 2770 acl; setfacl -dm u:61002:rwx,o::- acl; setfacl -m u:61002:rw old"); now != start {
+		t.Errorf("the setting and local permissions led from revision %d to %d", start, now)
+	}
+
+	// What arrives is like what a program creates in place, and what was there keeps its permissions.
+	const kept = "getfacl -n old acl private"
+	before := p.output(p.a, kept)
+	p.change(p.b, "echo 2 >old; chmod 640 old; chmod 700 acl; chmod 644 private; echo >plain/f; chmod 600 plain/f;"+
+		"cd acl; mkdir d; echo >d/small; head -c 5000000 /dev/zero >big; echo >run; chmod 700 run")
+	p.check(p.a, "cat old;"+kept, "2 "+before)
+	want := p.output(p.a, "cd acl; mkdir d2; echo >f2; cp /bin/sh ../../x; chmod 777 ../../x; cp ../../x x2; getfacl -n d2 f2 f2 x2 | grep -v file:")
+	p.check(p.a, "cd acl; getfacl -n d d/small big run | grep -v file:", want)
+	must(t, os.WriteFile(treePath(p.a, "plain/f2"), nil, 0o666)) // The daemon has the umask of this process.
+	p.check(p.a, "stat -c %a plain/f", p.output(p.a, "stat -c %a plain/f2"))
+
+	const modes, wantModes = "stat -c %a old acl acl/big acl/d2 acl/f2", "640 700 644 755 644"
+	end := p.change(p.a, "echo 3 >old; echo 3 >acl/new; mv acl/new acl/big")
+	p.check(p.b, "cat old;"+modes, "3 "+wantModes)
+
+	lockstep(t, p.ctx, p.a, 0, "folder", "set", folderName, "permissions=sync")
+	if now := p.change(p.a, "true"); now != end {
+		t.Errorf("turning the setting off led from revision %d to %d", end, now)
+	}
+	p.change(p.a, "echo 4 >old; chmod 604 private")
+	p.check(p.b, modes+" private", wantModes+" 604")
+}
+
 func TestMetadataGivesNoAccessToAnotherGroup(t *testing.T) {
 	requireRoot(t)
 	p := newMetadataPair(t, func(o *harness.Options) {

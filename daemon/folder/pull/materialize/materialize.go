@@ -39,6 +39,9 @@ type Item struct {
 	Replace bool
 	// CopyOf, if set, names a file whose local metadata a new file gets, provided that it exists.
 	CopyOf id.Path
+	// LocalMode gives a new entry only those bits of Want.Mode that it would get from being created at Path. A file
+	// that takes over the local metadata of another takes its mode too.
+	LocalMode bool
 	// Adjust, if set, applies further attributes to the inode, before its mode is set.
 	Adjust func(vfs.Inode)
 	// InUse, if set, is called just before the file is created or displaced. If it returns true, the item is Busy.

@@ -36,6 +36,9 @@ func (s *Staged) findDefaults(fsys vfs.FS) {
 		}
 		st.defaults = of(s.plan.items[r.owner].Path.Dir())
 		st.inherited = st.defaults == of(s.dir) && st.path == st.treePath
+		if it.LocalMode {
+			it.Want.Mode &= st.defaults.Permitted()
+		}
 		if r.stage == entry.Dir {
 			it.Want.Mode |= st.defaults.DirMode
 		}
@@ -51,6 +54,9 @@ func (s *Staged) stageMetadata(fsys vfs.FS, i int) error {
 		model = it.CopyOf
 		modelStat, _ = fsys.Lstat(model)
 		preserve = it.hasKindOf(modelStat)
+	}
+	if preserve && it.LocalMode && it.Want.Kind == entry.File {
+		it.Want.Mode = vfs.WithoutSetID(modelStat.Mode)
 	}
 	if !preserve && st.inherited && it.Adjust == nil && it.Want.Kind != entry.Symlink {
 		return nil

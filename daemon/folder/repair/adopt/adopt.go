@@ -466,6 +466,9 @@ func (a *Adopter) adopt(it *item, e entry.ID, version entry.VersionID) bool {
 	it.row.Version = version
 	it.row.Parent = it.parent.row.ID
 	it.row.Attributes = it.row.With(entry.Owner|entry.Xattrs, a.remote.Head(e).Attributes) // See Attributes.
+	if head := a.remote.Head(e); head.IsLive() && a.o.Workspace.LocalPermissions {
+		it.row.Mode = head.Mode // The next edit would otherwise send the local mode.
+	}
 	// Only the path of a directory has matched, so the planner must still look at what it brings.
 	it.row.Unchecked = it.row.Kind == entry.Dir
 	it.adopted = true

@@ -137,13 +137,15 @@ function examples(paths) {
   return names.join(", ") + (more > 0 ? ` and ${number(more)} more` : "");
 }
 
-/** @param {{name: string, plan: Api.FolderPlan, mode: string}} props */
-function MergePlan({ name, plan, mode }) {
+/** @param {{name: string, plan: Api.FolderPlan, mode: string, keepsPermissions: boolean}} props */
+function MergePlan({ name, plan, mode, keepsPermissions }) {
   const outcomes = { ...localOutcomes, remote_only: "Will be downloaded", ...oneWayOutcomes[mode] };
   const labels = /** @type {[Outcome, string][]} */ (Object.entries(outcomes));
-  const rows = labels.filter(([key]) => plan[key].count > 0);
   /** @param {Outcome} key */
-  const unit = (key) => (key === "no_longer_private" || key === "other_permissions" ? "item" : "file");
+  const isAboutPermissions = (key) => key === "no_longer_private" || key === "other_permissions";
+  const rows = labels.filter(([key]) => plan[key].count > 0 && !(keepsPermissions && isAboutPermissions(key)));
+  /** @param {Outcome} key */
+  const unit = (key) => (isAboutPermissions(key) ? "item" : "file");
   return html`<${Notice} tone="warn"
       >The folder ${titleOf(name)} already exists, and this directory is not empty. They will be merged.<//
     >
@@ -205,11 +207,16 @@ export function AddFolderDialog({ name = "", path }) {
   const request = { ...entered, path: entered.path ?? (suggested ? proposedDirectory(suggested) : "") };
   const [merge, setMerge] = useState(/** @type {Merge | null} */ (null));
   const [prefer, setPrefer] = useState("both");
+  // This is empty unless the daemon has found that the directory is set up for several users.
+  const [permissions, setPermissions] = useState("");
   const [measured, setMeasured] = useState(/** @type {(Api.FolderEstimate & {request: Request}) | null} */ (null));
   const estimate = JSON.stringify(measured?.request) === JSON.stringify(request) ? measured : null;
   const mustChoose = merge && (merge.plan.needs_preference || merge.plan.different.count > 0);
   /** @param {keyof Request} field */
-  const edit = (field) => (/** @type {string} */ value) => setEntered({ ...entered, [field]: value });
+  const edit = (field) => (/** @type {string} */ value) => {
+    if (field === "path") setPermissions("");
+    setEntered({ ...entered, [field]: value });
+  };
 
   async function add() {
     if (!merge && !estimate) {
@@ -223,13 +230,20 @@ export function AddFolderDialog({ name = "", path }) {
     if (!merge) {
       const preview = await call("folder/add", { ...request, dry_run: true });
       const { plan } = preview;
+      const isNewChoice = preview.suggest_local_permissions && !permissions;
+      if (isNewChoice) setPermissions("local");
       const outcomes = /** @type {Outcome[]} */ (Object.keys(localOutcomes));
       if (plan && outcomes.some((key) => plan[key].count > 0)) {
         setMerge({ ...preview, plan, request });
         return false;
       }
+      if (isNewChoice) return false;
     }
-    const result = await call("folder/add", { ...(merge?.request ?? request), prefer: mustChoose ? prefer : "" });
+    const result = await call("folder/add", {
+      ...(merge?.request ?? request),
+      permissions,
+      prefer: mustChoose ? prefer : "",
+    });
     if (result.pending) {
       notify(`Added ${result.name}: ${result.notice}`);
       return;
@@ -278,12 +292,20 @@ export function AddFolderDialog({ name = "", path }) {
       onValue=${edit("only")}
       help="To sync only part of the folder here, list it, as in /letters,/photos/2026. To leave out a directory, write *,!/videos."
     />`;
+  const permissionsField = html`<${Field}
+    label="Permissions"
+    options=${{ local: "Leave them to this machine", sync: "Sync them" }}
+    value=${permissions}
+    onValue=${setPermissions}
+    help="This directory is set up for several people. With synced permissions, they may be unable to edit files from other machines."
+  />`;
   let submit = "Add";
   if (merge) submit = "Merge";
   else if (estimate) submit = fits(estimate) && !estimate.warnings ? "Start syncing" : "Add anyway";
   return html`<${Dialog} title=${name ? `Sync ${titleOf(name)} here` : "Add a folder"} submit=${submit} action=${add}>
     ${catchingUp && html`<p class="muted" role="status">This machine has not heard of every folder yet: ${status?.cluster.notice}</p>`}
-    ${merge ? html`<${MergePlan} ...${merge} />` : form} ${estimate && html`<${Estimate} estimate=${estimate} />`}
+    ${merge ? html`<${MergePlan} ...${merge} keepsPermissions=${permissions === "local"} />` : form}
+    ${estimate && html`<${Estimate} estimate=${estimate} />`} ${permissions && permissionsField}
     ${mustChoose && html`<${Field} label="Where files differ" options=${preferences} value=${prefer} onValue=${setPrefer} help="The other versions stay in history. A version that you choose keeps its own permissions, even if it is listed above." />`}
   <//>`;
 }

@@ -96,7 +96,8 @@ function atRevision(place, action) {
 function setFolder([name, ...words]) {
   const set = assignments(words);
   // The other settings need the user's input or a preview, which the page has.
-  const isReady = words.length > 0 && Object.keys(set).every((key) => ["copies", "history", "mode"].includes(key));
+  const isReady =
+    words.length > 0 && Object.keys(set).every((key) => ["copies", "history", "mode", "permissions"].includes(key));
   if (!isReady || !statusOf(name)) return settings(name);
   return dialog(`${Object.entries(set).map(settingLabel).join(", ")}…`, SettingsDialog, { name, set });
 }

@@ -41,6 +41,11 @@ const fields = {
     label: "Text files",
     options: { none: "Never merge automatically", text: "Merge edits to different lines" },
   },
+  permissions: {
+    label: "Permissions",
+    options: { sync: "Sync them", local: "Leave them to this machine" },
+    help: "Leave them to this machine if several people use the directory, as in a Samba share. New files then get the permissions that the directory gives them.",
+  },
   xattrs: { label: "Extended attributes", options: { false: "Keep them on each machine", true: "Sync them" } },
   owners: { label: "Owners and groups", options: { false: "Keep them on each machine", true: "Sync them" } },
   privileged: {
