@@ -2,6 +2,8 @@ package ui
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net/http"
 	"strings"
 
@@ -64,13 +66,32 @@ type adminDoor struct {
 }
 
 func (d adminDoor) admit(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
-	if !d.allows(r.Header.Get("Authorization")) {
+	authorization := r.Header.Get("Authorization")
+	if !d.allows(authorization) {
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		newError(http.StatusUnauthorized, "the token is missing or not valid", render.HintSignIn).write(w)
 		return
 	}
 	connlimit.Keep(r.Context(), connlimit.Holder{Credential: "token"})
-	next(w, r.WithContext(withCaller(r.Context(), caller{Node: d.node})))
+	admitted := r.WithContext(withCaller(r.Context(), caller{Node: d.node}))
+	admitted.Body = revocableBody{ReadCloser: r.Body, auth: d.authenticator, authorization: authorization}
+	next(w, admitted)
+}
+
+// revocableBody is a request's body that fails at its end if the request's token has been replaced. Otherwise a thief
+// could hold back the last byte of sign-out-others until the owner has signed them out, and get the next token.
+type revocableBody struct {
+	io.ReadCloser
+	auth          *authenticator
+	authorization string
+}
+
+func (b revocableBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if errors.Is(err, io.EOF) && !b.auth.allows(b.authorization) {
+		return 0, errors.New("this browser has been signed out")
+	}
+	return n, err
 }
 
 func (d adminDoor) readmit(w http.ResponseWriter, r *http.Request, _ string, next http.HandlerFunc) {

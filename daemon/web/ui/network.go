@@ -32,6 +32,9 @@ const (
 	subnetsLifetime = 5 * time.Second
 )
 
+// overlayRange is where Tailscale and similar private networks have their addresses. The internet does not route it.
+var overlayRange = netip.MustParsePrefix("100.64.0.0/10")
+
 // localSuffixes end the names that nobody can register on the internet, and that routers and mDNS give out.
 var localSuffixes = []string{".local", ".lan", ".home", ".home.arpa", ".internal", ".localdomain"}
 
@@ -47,20 +50,27 @@ type localNetwork struct {
 	expiry  time.Time
 }
 
-// contains reports whether the internet does not route ip, or ip is on one of this machine's subnets.
-// A home network with IPv6 has public addresses.
+// contains reports whether the internet does not route ip, or ip shares an IPv6 /64 with this machine.
+// A home network with IPv6 has public addresses. Other public subnets hold strangers: a provider's customers on
+// IPv4, or the whole internet on the /16 of 6to4.
 func (n *localNetwork) contains(ip netip.Addr) bool {
 	ip = ip.Unmap().WithZone("")
-	if ip.IsPrivate() || ip.IsLoopback() || ip.IsLinkLocalUnicast() {
+	if ip.IsPrivate() || ip.IsLoopback() || ip.IsLinkLocalUnicast() || overlayRange.Contains(ip) {
 		return true
 	}
+	if !ip.Is6() {
+		return false
+	}
+	link := connlimit.ClientAt(ip)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if time.Now().After(n.expiry) {
 		n.subnets = ownSubnets()
 		n.expiry = time.Now().Add(subnetsLifetime)
 	}
-	return slices.ContainsFunc(n.subnets, func(subnet netip.Prefix) bool { return subnet.Contains(ip) })
+	return slices.ContainsFunc(n.subnets, func(subnet netip.Prefix) bool {
+		return subnet.Contains(ip) && link.Contains(subnet.Addr())
+	})
 }
 
 func ownSubnets() (subnets []netip.Prefix) {

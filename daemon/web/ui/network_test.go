@@ -1,9 +1,11 @@
 package ui
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -117,12 +119,16 @@ func TestPlainHTTPOnlyLeadsToHTTPS(t *testing.T) {
 }
 
 func TestLocalNetwork(t *testing.T) {
-	network := localNetwork{
-		subnets: []netip.Prefix{netip.MustParsePrefix("2001:db8:1::5/64")}, expiry: time.Now().Add(time.Hour),
+	network := localNetwork{expiry: time.Now().Add(time.Hour)}
+	for _, subnet := range []string{"2001:db8:1::5/64", "198.51.100.2/24", "2002:c633:6402::1/16"} {
+		network.subnets = append(network.subnets, netip.MustParsePrefix(subnet))
 	}
 	for address, want := range map[string]bool{
 		"10.1.2.3": true, "::ffff:192.168.1.2": true, "fe80::1%eth0": true, "::1": true, "2001:db8:1::9": true,
-		"2001:db8:2::9": false, "203.0.113.1": false, "::ffff:203.0.113.1": false, "100.64.0.1": false,
+		"2001:db8:2::9": false, "203.0.113.1": false, "::ffff:203.0.113.1": false,
+		"100.64.0.1":        true,  // Tailscale
+		"198.51.100.9":      false, // another customer of the provider
+		"2002:cb00:7101::1": false, // anyone, through 6to4
 	} {
 		if got := network.contains(netip.MustParseAddr(address)); got != want {
 			t.Errorf("contains(%s) = %v", address, got)
@@ -152,6 +158,32 @@ func TestRestartEndsTheLinkButNoSignIn(t *testing.T) {
 	}
 	if third.accepts(token) || third.signIn(third.code) != "" || !third.accepts(newToken) {
 		t.Error("after signing out the others, only the new token must work")
+	}
+}
+
+func TestSignedOutBrowserCannotFinishARequest(t *testing.T) {
+	s := startOnNetwork(t, t.TempDir())
+	stolen := s.signIn(s.code)
+	thief, err := tls.Dial("tcp", s.Address(), &tls.Config{InsecureSkipVerify: true})
+	must(t, err)
+	defer thief.Close()
+	fmt.Fprintf(thief, "POST %ssign-out-others HTTP/1.1\r\nHost: nas\r\nAuthorization: Bearer %s\r\n"+
+		"Expect: 100-continue\r\nContent-Length: 2\r\n\r\n", apiPrefix, stolen)
+	answers := bufio.NewReader(thief)
+	nextStatus := func() int {
+		response, err := http.ReadResponse(answers, nil)
+		must(t, err)
+		defer response.Body.Close()
+		return response.StatusCode
+	}
+	if status := nextStatus(); status != http.StatusContinue {
+		t.Fatalf("the request was not admitted: status %d", status)
+	}
+
+	_, token := s.send("https", "sign-out-others", "{}", "Authorization", "Bearer "+stolen)
+	fmt.Fprint(thief, "{}")
+	if nextStatus() == http.StatusOK || !s.accepts(token) {
+		t.Error("the browser that was signed out has taken the new token")
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"net/netip"
 	"net/url"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -140,17 +141,17 @@ func Listen(o Options) (*Server, error) {
 // serveNetwork adds TLS to the listener, and limits it to the local network.
 func (s *Server) serveNetwork(o Options) error {
 	address := s.addr.AddrPort().Addr().Unmap()
+	s.network = &localNetwork{}
 	if address.IsUnspecified() {
 		address = netip.AddrFrom4([4]byte{127, 0, 0, 1})
-		if len(o.OwnAddresses) > 0 {
-			address = o.OwnAddresses[0]
+		if i := slices.IndexFunc(o.OwnAddresses, s.network.contains); i >= 0 {
+			address = o.OwnAddresses[i]
 		}
 	}
 	certificate, err := openCertificate(o.CertificateFile, address)
 	if err != nil {
 		return err
 	}
-	s.network = &localNetwork{}
 	s.networkAddress = netip.AddrPortFrom(address.WithZone(""), s.addr.AddrPort().Port())
 	s.fingerprint = selfsigned.Fingerprint(certificate.Leaf)
 	config := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{certificate}}
