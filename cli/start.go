@@ -279,8 +279,8 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 		return a.node.Run(ctx, node.RunOptions{
 			Home: home, Log: log, Stop: stop, UIPort: uiPort, CheckpointsOnly: o.checkpointsOnly, AwaitSetUp: o.awaitSetUp,
 			ShareCommand: shareCommand(a.node.Program, o, set), Restart: restart,
-			Autostart: newAutostarter(a, home).Handle,
-			UIListen:  adminListen, Files: a.env.getenv("LOCKSTEP_FILES"),
+			Autostart:   newAutostarter(a, home).Handle,
+			AdminListen: adminListen, Files: a.env.getenv("LOCKSTEP_FILES"),
 			Welcome:       func(w node.Welcome) { printWelcome(logOutput, w) },
 			FollowMetered: true,
 			Desktop:       usesDesktop,

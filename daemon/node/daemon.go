@@ -43,8 +43,8 @@ type RunOptions struct {
 	Restart func(context.Context) error
 	// UIPort is the port that the web UI prefers if ui_listen is not set. Zero means any free port.
 	UIPort uint16
-	// UIListen is the default of ui_listen. It may be empty.
-	UIListen string
+	// AdminListen, if set, is the address for ui_listen = "network", and makes that the default.
+	AdminListen string
 	// Files is the directory that the web UI proposes for folders. It is set only in a container.
 	Files string
 	// Welcome, if set, is called once at the start if the web UI is on the local network.

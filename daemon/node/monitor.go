@@ -78,15 +78,31 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 	return run(ctx)
 }
 
+// defaultAdminListen is where the web UI serves the local network, unless RunOptions.AdminListen is set.
+const defaultAdminListen = ":7419"
+
+// uiAddress returns where the web UI listens, and whether it serves HTTPS to the local network there.
+// adminListen does not displace an address or a proxy that the owner has set up.
+func uiAddress(settings config.Config, adminListen string) (listen string, onNetwork bool) {
+	isUnset := settings.UIListen == "" && settings.UIURL == ""
+	switch {
+	case settings.UIListen == config.UINetwork:
+		return cmp.Or(adminListen, defaultAdminListen), true
+	case isUnset && adminListen != "":
+		return adminListen, true
+	}
+	return settings.UIListen, false
+}
+
 // listenUI sets d.ui, unless the web UI is off. It fails only if an address that the user has chosen is unusable.
 func (d *daemon) listenUI(settings config.Config) error {
-	listen := cmp.Or(settings.UIListen, d.opts.UIListen)
+	listen, onNetwork := uiAddress(settings, d.opts.AdminListen)
 	if listen == config.UIOff {
 		return nil
 	}
 	d.uiNode.socket = api.NewClient(string(d.home))
 	server, err := ui.Listen(ui.Options{
-		Listen: listen, DefaultPort: d.opts.UIPort, PublicURL: settings.UIURL,
+		Listen: listen, OnNetwork: onNetwork, DefaultPort: d.opts.UIPort, PublicURL: settings.UIURL,
 		Home: string(d.home), Files: d.opts.Files, Node: &d.uiNode, Log: d.log, OwnAddresses: discovery.LocalAddresses(),
 		TokenFile: d.home.Path(home.UITokenFile), CertificateFile: d.home.Path(home.UICertificateFile),
 		Uploads: spool.Dir{Path: d.home.Path(home.OwnUploadsDir), Reserve: settings.Reserve, Trusted: true},
@@ -94,7 +110,7 @@ func (d *daemon) listenUI(settings config.Config) error {
 	switch {
 	case err == nil:
 		d.ui = server
-	case listen == "":
+	case settings.UIListen == "" && !d.opts.AwaitSetUp, listen == "": // Syncing matters more than a default.
 		d.log.Warn("continuing without the web UI", "error", err)
 	case settings.UIListen == "":
 		return fmt.Errorf("use LOCKSTEP_ADMIN_LISTEN: %w", err)

@@ -44,6 +44,9 @@ func (d *daemon) checkListeners(next config.Config) error {
 	if saved, err := d.home.LoadConfig(); err == nil && next.Listen == "" && !saved.AutoPort {
 		next.Listen = saved.Listen
 	}
+	if next.UIListen == config.UINetwork {
+		next.UIListen, _ = uiAddress(next, d.opts.AdminListen)
+	}
 	for _, listener := range []struct{ key, present, next string }{
 		{"listen", listening, next.Listen},
 		{"ui_listen", ui, next.UIListen},

@@ -47,9 +47,9 @@ func parseWebDAVListen(s string) (string, error) {
 }
 
 func parseUIListen(s string) (string, error) {
-	if s != UIOff && s != "" && !IsAddress(s) {
+	if s != UIOff && s != UINetwork && s != "" && !IsAddress(s) {
 		return "", fmt.Errorf(
-			`invalid address %q: use "off", or HOST:PORT with a port from 1 to 65535, such as "127.0.0.1:7418"`, s)
+			`invalid address %q: use "off", "network", or HOST:PORT with a port from 1 to 65535, such as "127.0.0.1:7418"`, s)
 	}
 	return s, nil
 }

@@ -28,6 +28,9 @@ const FileName = "config.toml"
 // UIOff is the value of Config.UIListen that disables the web UI.
 const UIOff = "off"
 
+// UINetwork is the value of Config.UIListen that serves the web UI to the local network, over HTTPS.
+const UINetwork = "network"
+
 // maxFileSize is the size limit of config.toml in bytes.
 const maxFileSize = 1 << 20
 

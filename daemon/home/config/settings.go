@@ -41,7 +41,7 @@ type Config struct {
 	// EraseDelay is how long the node holds history back after it is purged, pruned or otherwise
 	// destroyed. Zero turns that protection off.
 	EraseDelay time.Duration
-	// UIListen is the HOST:PORT of the web UI, UIOff, or empty for a port on the loopback interface.
+	// UIListen is the HOST:PORT of the web UI, UIOff, UINetwork, or empty for a port on the loopback interface.
 	UIListen string
 	// UIURL is the web UI's address behind a reverse proxy, if any. It ends in a slash, and its
 	// origin is spelled as browsers send it.
@@ -216,8 +216,8 @@ the cluster can erase this one's history at once.`,
 			effect: `
 The address of the web interface, as HOST:PORT, or "off". If empty, it is
 127.0.0.1:7418, or a free port if that one is taken. Run ` + "`lockstep ui`" + ` to sign
-in. An address such as ":7419" serves HTTPS to the local network, and logs a
-link to sign in. $LOCKSTEP_ADMIN_LISTEN replaces the default.`,
+in. It is not encrypted. The value "network" instead serves HTTPS to the local
+network on port 7419, and logs a link to sign in.`,
 		},
 		{
 			key: "ui_url", field: bind(&c.UIURL, textType(parseUIURL, "none")),

@@ -36,10 +36,10 @@ func startOnNetwork(t *testing.T, home string) networkServer {
 	o := Options{
 		Listen: "127.0.0.1:0", Log: slog.New(slog.NewTextHandler(log, nil)), Uploads: spool.Dir{Path: t.TempDir()},
 		TokenFile: filepath.Join(home, "token"), CertificateFile: filepath.Join(home, "certificate"),
+		OnNetwork: true,
 	}
 	s, err := Listen(o)
 	must(t, err)
-	must(t, s.serveNetwork(o))
 	go s.Run(t.Context())
 	welcome, err := s.Welcome()
 	must(t, err)
@@ -115,6 +115,26 @@ func TestPlainHTTPOnlyLeadsToHTTPS(t *testing.T) {
 	}
 	if response, _ := s.send("http", "site", "{}", "Host", "example.org"); response.StatusCode != http.StatusForbidden {
 		t.Errorf("another host gets status %d", response.StatusCode)
+	}
+}
+
+// Owners' bookmarks, scripts and proxies depend on this.
+func TestAnyAddressStaysPlainHTTP(t *testing.T) {
+	s, err := Listen(Options{
+		Listen: "0.0.0.0:0", Log: slog.New(slog.DiscardHandler), Uploads: spool.Dir{Path: t.TempDir()},
+		CertificateFile: filepath.Join(t.TempDir(), "certificate"),
+	})
+	must(t, err)
+	go s.Run(t.Context())
+	r, err := http.NewRequestWithContext(t.Context(), "GET", fmt.Sprintf("http://127.0.0.1:%d/", s.addr.Port), nil)
+	must(t, err)
+	r.Host = "100.100.1.2:7418"
+	r.Header.Set("X-Forwarded-For", "100.90.1.3")
+	response, err := http.DefaultTransport.RoundTrip(r)
+	must(t, err)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		t.Errorf("got status %d", response.StatusCode)
 	}
 }
 

@@ -65,10 +65,12 @@ var ErrOff = reason.Errorf(reason.UIOff(), "the web UI is off")
 // Options configures a Server.
 type Options struct {
 	// Listen is HOST:PORT. If it is empty, the server uses DefaultPort on the loopback interface,
-	// or a free port if DefaultPort is zero or taken. On any other interface it serves HTTPS to the local
-	// network only, unless there is a PublicURL.
+	// or a free port if DefaultPort is zero or taken.
 	Listen      string
 	DefaultPort uint16
+	// OnNetwork serves HTTPS to the local network only, and ignores PublicURL. Otherwise the server speaks
+	// plain HTTP to whoever reaches Listen.
+	OnNetwork bool
 	// PublicURL is the address under which a reverse proxy publishes the UI, if any. It ends in a
 	// slash, and has a lower-case host and no default port.
 	PublicURL string
@@ -126,14 +128,14 @@ func Listen(o Options) (*Server, error) {
 		node: o.Node, home: o.Home, files: o.Files, uploads: resumable.Open(o.Uploads), log: o.Log,
 	}
 	switch {
-	case addr.IP.IsLoopback():
-	case public.Host != "":
-		o.Log.Warn("ui_listen is not a loopback address, and the way from the proxy at ui_url is not encrypted")
-	default:
+	case o.OnNetwork:
+		s.public = &url.URL{}
 		if err := s.serveNetwork(o); err != nil {
 			_ = l.Close() // It has no connections yet.
 			return nil, fmt.Errorf("serve the web UI: %w", err)
 		}
+	case !addr.IP.IsLoopback():
+		o.Log.Warn(`ui_listen is not a loopback address, and the web UI is not encrypted; the value "network" serves HTTPS`)
 	}
 	return s, nil
 }
@@ -201,7 +203,7 @@ func (s *Server) Run(ctx context.Context) error {
 	registerUploads(mux, adminDoor{s.auth, s.node}, s.uploads)
 	connections := connlimit.New(maxConnections, maxConnections)
 	accept := func(ctx context.Context, conn net.Conn) context.Context {
-		if s.addr.IP.IsLoopback() && s.public.Host == "" {
+		if s.addr.IP.IsLoopback() && s.public.Host == "" && !s.IsOnNetwork() {
 			ctx = context.WithValue(ctx, localConnKey{}, conn)
 		}
 		if s.IsOnNetwork() {
