@@ -13,19 +13,13 @@ import (
 // such as /usr/local/data and /usr/share/nginx.
 var libraries = []string{"/lib", "/lib64", "/usr/lib", "/usr/lib64", "/usr/local/lib", "/usr/local/lib64", "/etc/ld.so.cache"}
 
-func landlockVersion() (int, error) {
-	version, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_VERSION)
-	if errno != 0 {
-		return 0, fmt.Errorf("%w: the kernel does not offer Landlock", ErrUnavailable)
-	}
-	return int(version), nil
+func hasLandlock() bool {
+	_, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_VERSION)
+	return errno == 0
 }
 
 // newRuleset returns Landlock rules that allow only reading and executing the program and the libraries.
 func newRuleset(program string) (*os.File, error) {
-	if _, err := landlockVersion(); err != nil {
-		return nil, err
-	}
 	// These are all the rights of Landlock's first version. The seccomp filter denies what later versions have added.
 	attributes := unix.LandlockRulesetAttr{Handled_access_fs: unix.LANDLOCK_ACCESS_FS_MAKE_SYM<<1 - 1}
 	fd, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, uintptr(unsafe.Pointer(&attributes)), unsafe.Sizeof(attributes), 0)

@@ -5,6 +5,9 @@
 // no sockets, starts no process, and cannot signal or trace one. It has no capabilities, even if the caller is root, and
 // is killed if the caller dies. This needs Linux 5.13 or later, with Landlock enabled.
 //
+// Lockstep's container image also works without Landlock. There, the program's root directory is changed to one that has
+// only programs and libraries. Without capabilities, it cannot change back.
+//
 // Go cannot run code between fork and exec. So Run starts the caller's own executable, in which package launch confines
 // the process and then replaces it with the program.
 package sandbox
@@ -19,6 +22,8 @@ import (
 var (
 	// ErrUnavailable means that the program was not run, because this system cannot confine it.
 	ErrUnavailable = errors.New("programs cannot be confined")
+	// ErrNoChroot comes with ErrUnavailable if only the container's settings are in the way.
+	ErrNoChroot = errors.New("the kernel does not offer Landlock, and Lockstep lacks the capability SYS_CHROOT")
 	// ErrStopped means that the program has crashed, was killed, or has reached its limit of time or output.
 	ErrStopped = errors.New("the program was stopped")
 )

@@ -32,8 +32,14 @@ const (
 
 // Available returns an error that wraps ErrUnavailable if the kernel lacks what Run needs. Run may still find an obstacle.
 func Available() error {
-	if _, err := landlockVersion(); err != nil {
-		return err
+	if !hasLandlock() {
+		if err := checkJail(); err != nil {
+			return err
+		}
+	}
+	// Some NAS kernels are built without seccomp filters. With them, the missing filter is what this call complains about.
+	if err := unix.Prctl(unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, 0, 0, 0); errors.Is(err, unix.EINVAL) {
+		return fmt.Errorf("%w: the kernel does not offer seccomp", ErrUnavailable)
 	}
 	_, err := newFilter(launch.Key{})
 	return err
@@ -65,12 +71,16 @@ func (in *Input) seal() error {
 // Run runs a program, and returns when it is gone. The error is an ExitError, wraps ErrUnavailable or ErrStopped, is
 // that of ctx, or says what the machine has run out of. The Log is also set after an error. Run is safe for concurrent use.
 func Run(ctx context.Context, c Command) (Result, error) {
-	rules, err := newRuleset(c.Path)
+	f, err := newFence(c.Path)
 	if err != nil {
 		return Result{}, err
 	}
-	defer rules.Close()
-	plan, err := planFile(c)
+	defer f.file.Close()
+	return runBehind(ctx, c, f)
+}
+
+func runBehind(ctx context.Context, c Command, f fence) (Result, error) {
+	plan, err := planFile(c, f)
 	if err != nil {
 		return Result{}, err
 	}
@@ -88,7 +98,7 @@ func Run(ctx context.Context, c Command) (Result, error) {
 	cmd.Dir = "/"
 	cmd.Stdout = output
 	cmd.Stderr = log
-	cmd.ExtraFiles = []*os.File{plan.file, rules} // in the order that package launch expects
+	cmd.ExtraFiles = []*os.File{plan.file, f.file} // in the order that package launch expects
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	if c.Input != nil {
 		if err := c.Input.seal(); err != nil {
@@ -128,10 +138,13 @@ func explain(err error, log []byte) error {
 }
 
 // planFile returns the file from which package launch learns what to do.
-func planFile(c Command) (*Input, error) {
+func planFile(c Command, f fence) (*Input, error) {
 	plan := launch.Plan{ArgCount: uint32(1 + len(c.Args)), Limits: limitsOf(c)}
 	if c.IsBackground {
 		plan.IsBackground = 1
+	}
+	if f.isJail {
+		plan.IsJailed = 1
 	}
 	if err := binary.Read(rand.Reader, binary.NativeEndian, &plan.Key); err != nil {
 		return nil, err

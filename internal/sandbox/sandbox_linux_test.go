@@ -80,6 +80,35 @@ func TestHostileProgram(t *testing.T) {
 	})
 }
 
+// Without Landlock, not even files that everybody may read are within reach.
+func TestHostileProgramInJail(t *testing.T) {
+	if os.Getuid() != 0 {
+		t.Skip("needs root to change the root directory")
+	}
+	home := t.TempDir()
+	photo := filepath.Join(home, "photo")
+	must(t, os.WriteFile(photo, []byte("private"), 0o644))
+	program := hostile.Decoder(t, photo, home, "/proc/self/root"+photo, "../../../../../.."+photo, "."+photo)
+	inherited, err := syscall.Open(home, syscall.O_RDONLY, 0) // without O_CLOEXEC
+	must(t, err)
+	defer syscall.Close(inherited)
+
+	jail := t.TempDir()
+	const fill = `cp "$0" "$1/decoder" && cp -L --parents $(ldd "$0" | grep -o '/[^ ]*') "$1"`
+	must(t, exec.CommandContext(t.Context(), "sh", "-c", fill, program, jail).Run())
+	root, err := os.Open(jail)
+	must(t, err)
+	defer root.Close()
+
+	c := command("/decoder", "escape")
+	c.Input, err = sandbox.NewInput(10)
+	must(t, err)
+	defer c.Input.Close()
+	if result, err := sandbox.RunInJail(t.Context(), c, root); err != nil || len(result.Log) > 0 {
+		t.Errorf("error %v; these have worked:\n%s", err, result.Log)
+	}
+}
+
 // The interpreter is not among the files that a program may execute.
 func TestScriptsDoNotRun(t *testing.T) {
 	script := filepath.Join(t.TempDir(), "script")

@@ -10,6 +10,9 @@ import (
 // Available returns an error that wraps ErrUnavailable.
 func Available() error { return fmt.Errorf("%w: that needs Linux", ErrUnavailable) }
 
+// UsesJail returns false.
+func UsesJail() bool { return false }
+
 // NewInput fails like Available.
 func NewInput(int64) (*Input, error) { return nil, Available() }
 

@@ -157,10 +157,14 @@ func (j job) runFFmpeg(ctx context.Context, demuxer string, parts []span) (*imag
 	}
 	factor := fmt.Sprintf("min(1,%d/max(iw*sar,ih))", j.size) // sar is the shape of a pixel.
 	filters := fmt.Sprintf("showinfo,scale=w='max(1,round(iw*sar*%s))':h='max(1,round(ih*%[1]s))'", factor)
-	// Unlike "pipe:", a path lets ffmpeg seek.
+	// Unlike "pipe:", both of these let ffmpeg seek. The jail has no /proc, and "fd:" needs the ffmpeg 6 or later that it has.
+	source := "-protocol_whitelist file -i file:/proc/self/fd/0"
+	if sandbox.UsesJail() {
+		source = "-protocol_whitelist fd -i fd:"
+	}
 	picture, log, err := j.runProgram(ctx, j.programs.ffmpeg, input, fmt.Sprintf(
-		"-nostdin -hide_banner -nostats -filter_threads 1 -threads 1 -protocol_whitelist file %s -i file:/proc/self/fd/0 "+
-			"-map 0:V:0 -frames:v 1 -vf %s -threads 1 -pix_fmt rgb24 -c:v ppm -f image2pipe pipe:1", options, filters))
+		"-nostdin -hide_banner -nostats -filter_threads 1 -threads 1 %s %s "+
+			"-map 0:V:0 -frames:v 1 -vf %s -threads 1 -pix_fmt rgb24 -c:v ppm -f image2pipe pipe:1", options, source, filters))
 	if err != nil {
 		return nil, err
 	}

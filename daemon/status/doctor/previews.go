@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/sandbox"
 	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 )
 
@@ -29,7 +30,12 @@ func checkPreviews(f Facts) []api.Finding {
 func missingDecoders(d thumbnail.Decoders) (found []api.Finding) {
 	if d.Sandbox != nil {
 		unconfined := note("vips and ffmpeg are not used (%v), so %s; %s", d.Sandbox, withoutVips, withoutFFmpeg)
-		return []api.Finding{withFix(unconfined, "for those previews, use a server with Linux 5.13 or later and Landlock enabled")}
+		if errors.Is(d.Sandbox, sandbox.ErrNoChroot) {
+			return []api.Finding{withFix(unconfined,
+				"in the container's settings, use PUID and PGID in place of \"user\", and add the capability SYS_CHROOT")}
+		}
+		return []api.Finding{withFix(unconfined,
+			"for those previews, use Linux 5.13 or later with Landlock enabled, or Lockstep's container on a kernel with seccomp")}
 	}
 	if d.Vips != nil {
 		found = append(found, unusable("vips", d.Vips, withoutVips, "libvips-tools (vips-tools on Fedora)"))

@@ -15,14 +15,12 @@ const (
 
 	// The process inherits these descriptors.
 	planFD  = 3
-	rulesFD = 4 // a Landlock ruleset
+	fenceFD = 4 // a Landlock ruleset, or the new root directory if the plan has IsJailed
 )
 
 // Package syscall lacks these.
 const (
-	sysCloseRange           = 436
 	sysLandlockRestrictSelf = 446
-	closeRangeOnExec        = 4
 	prSetNoNewPrivs         = 38
 	seccompModeFilter       = 2
 	capabilityVersion3      = 0x20080522
@@ -45,6 +43,8 @@ type Plan struct {
 	Key          Key
 	ArgCount     uint32
 	IsBackground uint32
+	IsJailed     uint32
+	_            uint32
 }
 
 // Initializers run on the main thread. What they change about that thread applies to the program that it executes.
@@ -68,17 +68,17 @@ func confineAndExecute() (step string, err error) {
 	filter := &syscall.SockFprog{Len: uint16(plan.FilterLength), Filter: &plan.Filter[0]}
 
 	giveWay(plan.IsBackground != 0)
-	if _, _, errno := syscall.RawSyscall(sysCloseRange, planFD, 1<<32-1, closeRangeOnExec); errno != 0 {
-		return "close descriptors", errno
+	if err := closeOnExec(); err != nil {
+		return "close descriptors", err
 	}
 	if _, _, errno := syscall.RawSyscall6(syscall.SYS_PRCTL, prSetNoNewPrivs, 1, 0, 0, 0, 0); errno != 0 {
 		return "forbid new privileges", errno
 	}
+	if err := hideFiles(plan.IsJailed != 0); err != nil {
+		return "hide files", err
+	}
 	if err := dropCapabilities(); err != nil {
 		return "drop capabilities", err
-	}
-	if _, _, errno := syscall.RawSyscall(sysLandlockRestrictSelf, rulesFD, 0, 0); errno != 0 {
-		return "apply Landlock", errno
 	}
 	// From here on nothing may allocate, because the Go runtime already has more address space than the program gets.
 	for _, limit := range &plan.Limits {
@@ -119,6 +119,47 @@ func readPlan() (plan *Plan, words []*byte, err error) {
 		}
 	}
 	return (*Plan)(unsafe.Pointer(&data[0])), words, nil
+}
+
+// closeOnExec keeps all but the standard descriptors from the program. It lists them, because the system call that does
+// this at once needs Linux 5.11.
+func closeOnExec() error {
+	dir, err := syscall.Open("/proc/self/fd", syscall.O_RDONLY|syscall.O_DIRECTORY|syscall.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	entries := make([]byte, 4096)
+	for {
+		n, err := syscall.ReadDirent(dir, entries)
+		if err != nil || n == 0 {
+			return err
+		}
+		_, _, names := syscall.ParseDirent(entries[:n], -1, nil)
+		for _, name := range names {
+			fd := 0
+			for _, digit := range name {
+				fd = 10*fd + int(digit-'0')
+			}
+			if fd > syscall.Stderr {
+				syscall.CloseOnExec(fd)
+			}
+		}
+	}
+}
+
+// hideFiles applies fenceFD.
+func hideFiles(isJailed bool) error {
+	if isJailed {
+		// The working directory must be inside the new root, or relative paths would lead out of it.
+		if err := syscall.Fchdir(fenceFD); err != nil {
+			return err
+		}
+		return syscall.Chroot(".")
+	}
+	if _, _, errno := syscall.RawSyscall(sysLandlockRestrictSelf, fenceFD, 0, 0); errno != 0 {
+		return errno
+	}
+	return nil
 }
 
 // giveWay makes this process the first that is killed if memory runs out, and may lower its priority. Confinement depends on
