@@ -4,14 +4,15 @@
 ARG BASE=debian:13-slim
 
 # packaging/build also takes its version of Go from the next line. Keep it at the latest patch release.
-FROM --platform=$BUILDPLATFORM golang:1.27.3 AS build
+FROM --platform=${BUILDPLATFORM:-linux} golang:1.27.3 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG TARGETARCH
-RUN if [ "$TARGETARCH" = arm ]; then TARGETARCH=armv7; fi \
-    && packaging/build -o /dist -f archive "linux/$TARGETARCH" \
+# Docker's older builder sets neither BUILDPLATFORM nor TARGETARCH. A source tree that was copied to a NAS may have lost its modes.
+RUN case "$TARGETARCH" in "") target=host ;; arm) target=linux/armv7 ;; *) target=linux/$TARGETARCH ;; esac \
+    && bash packaging/build -o /dist -f archive "$target" \
     && mkdir /release \
     && tar -xf /dist/*.tar.gz -C /release --strip-components=1
 
@@ -34,6 +35,7 @@ RUN apt-get update \
 COPY --from=release /lockstep /usr/bin/
 COPY --from=release /LICENSE /THIRD_PARTY_LICENSES /usr/share/doc/lockstep/
 COPY packaging/container/lockstep packaging/container/lockstep-health /usr/local/bin/
+RUN chmod 755 /usr/local/bin/lockstep /usr/local/bin/lockstep-health
 ENV HOME=/data USER=lockstep LOCKSTEP_HOME=/data/node LOCKSTEP_FILES=/files LOCKSTEP_ADMIN_LISTEN=:7419
 VOLUME /data
 EXPOSE 7417 7419
