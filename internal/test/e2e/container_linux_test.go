@@ -142,7 +142,7 @@ func (b *browser) seeThumbnails(n int) {
 }
 
 // An owner who has only a Start button, a log and a browser sets up a NAS, and later replaces its container.
-func TestContainerFromNothingToAnUpgrade(t *testing.T) {
+func TestContainer(t *testing.T) {
 	skipWithoutImage(t)
 	w := newInternetWithDNS(t)
 	w.ctx = testContext(t, 12*time.Minute)
