@@ -141,6 +141,9 @@ func (s *survey) translateFiles(dir id.Path, names []string) error {
 		if err != nil {
 			return s.untranslatable(program.name, err)
 		}
+		if len(s.found.Text)+len(text) > ignore.MaxBytes {
+			return s.untranslatable(program.name, fmt.Errorf("%s: %w", file, errTooLarge))
+		}
 		if count > 0 {
 			s.add(program.name, text, count)
 			s.rules.SetLocal(ignore.Parse(s.found.Text))

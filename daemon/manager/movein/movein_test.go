@@ -72,6 +72,22 @@ func TestUntranslatableRuleIsNamed(t *testing.T) {
 	}
 }
 
+// Anybody who can upload a file can plant rules, and each translated rule repeats the path of its directory.
+func TestTranslationStopsAtTheLimit(t *testing.T) {
+	long := strings.Repeat("d", 100)
+	file := long + "/.sync-exclude.lst"
+	half := strings.Repeat("a\n", 6000)
+	for want, files := range map[string][]string{
+		" of " + file: {file + "=" + half + half}, // It stops at a line.
+		file:          {"a" + file + "=" + half, "b" + file + "=" + half},
+	} {
+		_, err := Examine(t.Context(), newDir(t, files...))
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("the error does not say where the limit was exceeded: %v", err)
+		}
+	}
+}
+
 func FuzzFilesOfOtherPrograms(f *testing.F) {
 	for _, seed := range []string{"]*.o\n[a-f0-9]/\n\\#", "!a\n**/b\n/", "]", "[z-a]", `{"personal": {"path": "/a"}}`} {
 		f.Add([]byte(seed))

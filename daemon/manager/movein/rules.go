@@ -9,10 +9,14 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 	"github.com/lockstep-sync/lockstep/watcher/ignore/stignore"
 )
 
-var errLineBreak = errors.New("a rule cannot match a line break in a name")
+var (
+	errLineBreak = errors.New("a rule cannot match a line break in a name")
+	errTooLarge  = errors.New("the translated rules are larger than 1 MiB")
+)
 
 func translateSyncthing(root fs.FS, _ id.Path, goos string) ([]byte, int, error) {
 	translation, err := stignore.Translate(root, goos)
@@ -94,6 +98,9 @@ func translateLines(
 		}
 		for _, rule := range rules {
 			text = fmt.Appendln(text, rule)
+		}
+		if len(text) > ignore.MaxBytes { // Each rule repeats the directory's path, so a small file can fill the memory.
+			return nil, 0, fmt.Errorf("line %d of %s: %w", i+1, file, errTooLarge)
 		}
 		count++
 	}
