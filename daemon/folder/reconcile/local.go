@@ -332,7 +332,12 @@ func (p *localPlanner) observe(at *site, st vfs.Stat) {
 
 // assignID gives a new entry the ID of an identical one in the head, or else a new ID.
 func (p *localPlanner) assignID(at *site) {
-	if p.Guest || p.Capabilities.LocalPermissions {
+	const ownerBits, groupAndOtherBits = 0o700, 0o077
+	isPrivate := at.new.Mode&groupAndOtherBits == 0
+	switch {
+	case p.Capabilities.LocalPermissions && isPrivate && !p.Guest: // It must not become readable on other machines.
+		at.new.Mode = guestMode(at.new.Kind) & ownerBits
+	case p.Guest, p.Capabilities.LocalPermissions:
 		at.new.Mode = guestMode(at.new.Kind)
 	}
 	v := p.committedAt(at, at.new.Location)

@@ -136,6 +136,10 @@ func TestLocalPermissions(t *testing.T) {
 	must(t, os.WriteFile(treePath(p.a, "plain/f2"), nil, 0o666)) // The daemon has the umask of this process.
 	p.check(p.a, "stat -c %a plain/f", p.output(p.a, "stat -c %a plain/f2"))
 
+	// What only its owner may read here does not become readable elsewhere.
+	p.change(p.a, "umask 077; mkdir plain/keys; echo >plain/keys/key")
+	p.check(p.b, "stat -c %a plain/keys plain/keys/key", "700 600")
+
 	const modes, wantModes = "stat -c %a old acl acl/big acl/d2 acl/f2", "640 700 644 755 644"
 	end := p.change(p.a, "echo 3 >old; echo 3 >acl/new; mv acl/new acl/big")
 	p.check(p.b, "cat old;"+modes, "3 "+wantModes)
