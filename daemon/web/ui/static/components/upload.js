@@ -87,7 +87,7 @@ function backupAdvice() {
   if (session.value?.person)
     return html`To get a password for it, open <a href="#/devices">Devices</a>, and choose Connect an app.`;
   if (session.value?.kind === "login")
-    return html`It needs your user name and password, and the address
+    return html`It needs your user name and password, and the address${" "}
       <code>${new URL("dav/", location.href).href}</code>.`;
   return "To make a login for it, open Lockstep on your computer, and choose Add a login on the folder's Sharing tab.";
 }

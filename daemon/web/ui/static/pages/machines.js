@@ -174,8 +174,8 @@ export function InviteDialog({ isForFormerMachine }) {
       <${Command} text=${token} />
       ${notice && html`<p class="muted"><${Sentence} text=${withoutCommands(notice)} /></p>`}
       <${Notice} tone="warn"
-        >Keep it secret, because the machine that uses it can read every folder. It works once and expires on
-        ${dateTime(expires)}.<//
+        >Keep it secret, because the machine that uses it can read every folder.
+        ${` It works once and expires on ${dateTime(expires)}.`}<//
       >
       <${Advanced} subject="ways to join">
         <p>On a machine without a screen, paste this into a terminal:</p>
