@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // localPath expands a leading ~ and cleans the path. It rejects relative paths, because the user
@@ -116,6 +118,9 @@ func (h handlers) directories(_ context.Context, r directoriesRequest) (res dire
 	for _, e := range entries {
 		d := directory{e.Name(), filepath.Join(res.Path, e.Name())}
 		if e.Type().IsRegular() || d.Name[0] == '.' || !utf8.ValidString(d.Name) {
+			continue
+		}
+		if ignore.IsCache(id.Path(d.Name)) { // A NAS puts these everywhere, and hides them from its users.
 			continue
 		}
 		if !e.IsDir() && !isDir(d.Path) { // A symlink counts if it leads to a directory.

@@ -2,8 +2,11 @@ package e2e
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/chromedp/chromedp"
 )
 
 func TestBrowserSuggestsLocalPermissions(t *testing.T) {
@@ -40,4 +43,29 @@ func TestBrowserSuggestsLocalPermissions(t *testing.T) {
 			t.Errorf("%s has mode %v, want %v", path, info.Mode(), want)
 		}
 	}
+}
+
+func TestBrowserAddsDirectoryOfNAS(t *testing.T) {
+	u := newUITest(t)
+	share := t.TempDir()
+	must(t, os.Mkdir(filepath.Join(share, "@eaDir"), 0o755))
+	must(t, os.Mkdir(filepath.Join(share, "letters"), 0o755))
+	must(t, os.Chmod(share, 0o775|os.ModeSetgid))
+
+	u.signIn(u.desktop)
+	u.do(chromedp.EmulateViewport(1100, 600))
+	u.click("Add folder")
+	u.fill("Directory", share)
+	u.click("Browse")
+	u.see("letters")
+	u.seeNo("@eaDir")
+
+	u.click("Add")
+	u.see("This directory is set up for several people")
+	u.until("the question and its button to be in view", `() => {
+		const dialog = document.querySelector("dialog[open]");
+		return dialog.querySelector("button.primary").getBoundingClientRect().bottom <= dialog.getBoundingClientRect().bottom;
+	}`)
+	u.click("Add")
+	u.seeNoDialog()
 }

@@ -4,7 +4,7 @@ import { useLoad, useStore } from "../lib/hooks.js";
 import { display, pathOf } from "../lib/path.js";
 import { inContainer, proposedDirectory, site, titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
-import { html, useState } from "../lib/view.js";
+import { html, useEffect, useRef, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
 import { Field, Icon, Loaded, Notice, Sentence } from "./basic.js";
 
@@ -211,6 +211,11 @@ export function AddFolderDialog({ name = "", path }) {
   const [permissions, setPermissions] = useState("");
   const [measured, setMeasured] = useState(/** @type {(Api.FolderEstimate & {request: Request}) | null} */ (null));
   const estimate = JSON.stringify(measured?.request) === JSON.stringify(request) ? measured : null;
+  // The question about permissions appears at the end of a long form. Out of view, Add would seem to do nothing.
+  const permissionsInput = useRef(/** @type {HTMLSelectElement | null} */ (null));
+  useEffect(() => {
+    permissionsInput.current?.scrollIntoView();
+  }, [Boolean(permissions)]);
   const mustChoose = merge && (merge.plan.needs_preference || merge.plan.different.count > 0);
   /** @param {keyof Request} field */
   const edit = (field) => (/** @type {string} */ value) => {
@@ -295,6 +300,7 @@ export function AddFolderDialog({ name = "", path }) {
   const permissionsField = html`<${Field}
     label="Permissions"
     options=${{ local: "Leave them to this machine", sync: "Sync them" }}
+    inputRef=${permissionsInput}
     value=${permissions}
     onValue=${setPermissions}
     help="This directory is set up for several people. With synced permissions, they may be unable to edit files from other machines."
