@@ -210,3 +210,11 @@ func TestBrowserSharesADirectory(t *testing.T) {
 	owner.expectWords(2, "share add "+directory+"/list.txt anna --webdav", "make a link")
 	owner.expectWords(0, "share add "+directory+" anna --webdav", "browser http://")
 }
+
+// expectBanners waits until Home has its folders and that many banners. It does not count the question about
+// autostart, which depends on the machine that runs the test.
+func (b *browser) expectBanners(want int) {
+	b.t.Helper()
+	b.until("the banners", `(want) => !!document.querySelector(".folders") && want ===
+		[...document.querySelectorAll("main .notice")].filter((e) => !e.textContent.includes("I start it myself")).length`, want)
+}

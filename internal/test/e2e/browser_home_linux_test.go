@@ -9,14 +9,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
-// expectBanners waits until Home has its folders and that many banners. It does not count the question about
-// autostart, which depends on the machine that runs the test.
-func (b *browser) expectBanners(want int) {
-	b.t.Helper()
-	b.until("the banners", `(want) => !!document.querySelector(".folders") && want ===
-		[...document.querySelectorAll("main .notice")].filter((e) => !e.textContent.includes("I start it myself")).length`, want)
-}
-
 func TestBrowserHomeIsCalmAfterRecovery(t *testing.T) {
 	u := newUITest(t)
 	u.share()
