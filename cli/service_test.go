@@ -48,8 +48,8 @@ func TestSystemdUnits(t *testing.T) {
 // unitKeys lists the expected keys by section. systemd would ignore a misspelled key.
 var unitKeys = map[string]string{
 	"Unit": "Description Documentation Wants After",
-	"Service": "Type ExecStart User Restart RestartSec TimeoutStartSec TimeoutStopSec WatchdogSec LimitNOFILE NoNewPrivileges LockPersonality " +
-		"MemoryDenyWriteExecute RestrictRealtime RestrictNamespaces RestrictAddressFamilies SystemCallArchitectures",
+	"Service": "Type ExecStart User Restart RestartSec OOMPolicy TimeoutStartSec TimeoutStopSec WatchdogSec LimitNOFILE NoNewPrivileges " +
+		"LockPersonality MemoryDenyWriteExecute RestrictRealtime RestrictNamespaces RestrictAddressFamilies SystemCallArchitectures",
 	"Install": "WantedBy",
 }
 
