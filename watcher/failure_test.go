@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"syscall"
@@ -185,6 +186,26 @@ func TestMissingRootIsNotADeletion(t *testing.T) {
 }
 
 // expectExit waits for Run to fail with want.
+// Nothing inside the folder changes, and no scan is due.
+func TestRenamedRootIsNoticedAtOnce(t *testing.T) {
+	if runtime.GOOS != "linux" && runtime.GOOS != "windows" {
+		t.Skip("this system has no watches, so the next scan notices")
+	}
+	t.Parallel()
+	x := newFixture(t)
+	x.root = filepath.Join(x.root, "root")
+	x.must(os.Mkdir(x.root, 0o755))
+	writeMarker(t, x.root)
+	x.o.Root = x.root
+	x.run()
+	x.flush()
+	x.must(os.Mkdir(x.root+"-neighbor", 0o755))
+	x.write("f", "1")
+	x.waitReported("f", vfs.File)
+	x.must(os.Rename(x.root, x.root+"-away"))
+	x.expectExit(ErrRootMissing)
+}
+
 func (x *fixture) expectExit(want error) {
 	x.t.Helper()
 	select {

@@ -18,6 +18,7 @@ import (
 type treeNotifier struct {
 	root   string
 	dir    windows.Handle
+	parent windows.Handle // see watchParent
 	closed context.Context
 	cancel func()
 
@@ -49,7 +50,54 @@ func newSystemNotifier(root string) (notifier, error) {
 		return nil, fmt.Errorf("watch %q: %w", root, err)
 	}
 	n.closed, n.cancel = context.WithCancel(context.Background())
+	n.parent = watchParent(root)
 	return n, nil
+}
+
+// watchParent returns a handle that is signaled when a directory beside root, or root itself, is created, renamed or
+// removed. The handle is invalid if root is a drive or its parent is closed to us. The next scan then notices a rename.
+func watchParent(root string) windows.Handle {
+	parent := filepath.Dir(root)
+	if parent == root {
+		return windows.InvalidHandle
+	}
+	h, err := windows.FindFirstChangeNotification(parent, false, windows.FILE_NOTIFY_CHANGE_DIR_NAME)
+	if err != nil {
+		return windows.InvalidHandle
+	}
+	return h
+}
+
+// readParent reports each change beside the root as a removal of the root, until Close is called. That makes the loop
+// check whether the root is still there. The root's own watch reports nothing when the user renames or recycles it.
+func (n *treeNotifier) readParent(to sink) {
+	if n.parent == windows.InvalidHandle {
+		return
+	}
+	defer func() { _ = windows.FindCloseChangeNotification(n.parent) }()
+	closed, err := windows.CreateEvent(nil, 1, 0, nil)
+	if err != nil {
+		return
+	}
+	var waiter sync.WaitGroup
+	waiter.Go(func() {
+		for {
+			first, err := windows.WaitForMultipleObjects([]windows.Handle{closed, n.parent}, false, windows.INFINITE)
+			if err != nil || first == windows.WAIT_OBJECT_0 {
+				return
+			}
+			// Ask for the next change before the loop looks, so that none falls between the two.
+			err = windows.FindNextChangeNotification(n.parent)
+			to.event(event{n.root, opRemove})
+			if err != nil {
+				return
+			}
+		}
+	})
+	<-n.closed.Done()
+	_ = windows.SetEvent(closed)
+	waiter.Wait()
+	_ = windows.CloseHandle(closed)
 }
 
 func (n *treeNotifier) release() {
@@ -65,6 +113,9 @@ func (n *treeNotifier) request() error {
 }
 
 func (n *treeNotifier) Read(to sink) {
+	var parentReader sync.WaitGroup
+	parentReader.Go(func() { n.readParent(to) })
+	defer parentReader.Wait()
 	defer n.release()
 	for {
 		var size uint32
