@@ -7,7 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// systemFiles matches what operating systems, NAS systems and other sync tools create for their own use.
+// systemFiles matches what operating systems, NAS systems, Office and other sync tools create for their own use.
 // Rule files override it.
 var systemFiles = builtIn(`
 lost+found/
@@ -32,6 +32,7 @@ $RECYCLE.BIN/
 System Volume Information/
 Thumbs.db
 desktop.ini
+~$*
 .stfolder
 .stfolder.removed-*/
 .stignore

@@ -21,15 +21,15 @@ const maxDroppedBytes = 32 << 20
 // which would delete its own copy once a listing lacks the file.
 func (c *call) mayDrop() bool { return !c.files.IsApp() && isDesktopMetadata(c.path) }
 
-// isDesktopMetadata reports whether macOS or Windows writes path of its own accord. Their file managers give up
-// a whole copy if they cannot, so such a file is dropped silently if the folder ignores it or the login may not
-// create it. No other file ever is.
+// isDesktopMetadata reports whether macOS, Windows or Office writes path of its own accord. They give up
+// a whole copy or an edit if they cannot, so such a file is dropped silently if the folder ignores it or the login
+// may not create it. No other file ever is.
 func isDesktopMetadata(path id.Path) bool {
 	switch path.Base() {
 	case ".DS_Store", "Thumbs.db", "desktop.ini", ".localized", "Icon\r":
 		return true
 	}
-	return strings.HasPrefix(path.Base(), "._")
+	return strings.HasPrefix(path.Base(), "._") || strings.HasPrefix(path.Base(), "~$")
 }
 
 func (c *call) put(target *api.DriveEntry) error {

@@ -151,7 +151,7 @@ func TestLocksAndDesktopMetadataCreateNoFiles(t *testing.T) {
 	l.want(403, "MKCOL", "@eaDir", "")
 	l.want(201, "PUT", "._a", "x")
 	l.want(204, "DELETE", "._a", "")
-	for _, name := range []string{"Thumbs.db", "desktop.ini"} {
+	for _, name := range []string{"Thumbs.db", "desktop.ini", "~$report.docx"} {
 		l.want(201, "PUT", name, "x")
 		if got := l.want(207, "PROPPATCH", name, setTimeBody); !strings.Contains(got.body, "200 OK") {
 			t.Errorf("PROPPATCH %s: %s", name, got.body)
