@@ -176,7 +176,7 @@ var checks = []check{
 	{name: "disk", daemon: true, run: checkDisk},
 	{name: "filesystem", daemon: true, run: checkFilesystem},
 	{name: "names", daemon: true, run: checkNames},
-	{name: "previews", daemon: true, run: checkPreviews},
+	{name: "previews", linux: true, daemon: true, run: checkPreviews},
 	{name: api.CheckProxy, run: checkProxy},
 	{name: "address", run: checkAddress},
 	{name: "relay", run: checkRelay},

@@ -141,6 +141,10 @@ func TestFindings(t *testing.T) {
 		{"previews", "no plugin", func(f *Facts) { f.Decoders.HEIC = sandbox.ExitError{Code: 1} }, note, "vips", "libheif"},
 		{"previews", "a snap", func(f *Facts) { f.Decoders.FFmpeg = sandbox.ExitError{Code: 1} }, note, "ffmpeg", "does not run"},
 		{"previews", "no Landlock", func(f *Facts) { f.Decoders.Sandbox = sandbox.ErrUnavailable }, note, "", "Landlock"},
+		{"previews", "not Linux", func(f *Facts) {
+			f.OS = "windows"
+			f.Decoders.Sandbox = sandbox.ErrUnavailable
+		}, skipped, "", "not applicable on windows"},
 		{"previews", "no chroot", func(f *Facts) { f.Decoders.Sandbox = sandbox.ErrNoChroot }, note, "", "PUID"},
 		{"previews", "laptop", func(f *Facts) {
 			f.Node.Public = nil
