@@ -7,6 +7,9 @@ import (
 
 // launchdJob is the library's template for the job, as launchd.plist(5) describes it. The library's own can only
 // restart a daemon always, which would undo `lockstep stop`, or never. This one restarts it unless it exits with 0.
+//
+// launchd has no growing delay. ThrottleInterval is the least time between two starts, so it holds back only a daemon
+// that keeps failing. It also delays `launchctl start`, so it must stay below the minute for which commands wait.
 const launchdJob = `<?xml version="1.0" encoding="UTF-8"?>
 <!DOCTYPE plist PUBLIC "-//Apple//DTD PLIST 1.0//EN" "http://www.apple.com/DTDs/PropertyList-1.0.dtd">
 <plist version="1.0">
@@ -25,6 +28,8 @@ const launchdJob = `<?xml version="1.0" encoding="UTF-8"?>
 		<key>SuccessfulExit</key>
 		<false/>
 	</dict>
+	<key>ThrottleInterval</key>
+	<integer>45</integer>
 	<key>ExitTimeOut</key>
 	<integer>60</integer>
 	<key>StandardErrorPath</key>
