@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/cli/service"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 )
@@ -93,7 +94,7 @@ func runServiceInstall(ctx context.Context, a *app, s *service.Instance) error {
 		return err
 	}
 	if !hasNode(s.Home) {
-		return fmt.Errorf("Lockstep is not set up in home directory %q; set it up with `lockstep up --detach PATH`, or select one with --home", s.Home) //nolint:staticcheck // It starts with a name.
+		return fmt.Errorf("Lockstep is not set up in home directory %s; set it up with `lockstep up --detach PATH`, or select one with --home", render.Quoted(s.Home)) //nolint:staticcheck // It starts with a name.
 	}
 	if err := node.CheckFormat(s.Home); err != nil {
 		return err

@@ -141,7 +141,7 @@ func (o statusOptions) filter(st api.Status) (api.Status, error) {
 	st.Mounts = slices.DeleteFunc(st.Mounts, func(m api.Mount) bool { return m.Folder != o.folder })
 	st.PrivateFolders = slices.DeleteFunc(st.PrivateFolders, func(f api.PrivateFolder) bool { return f.Name != o.folder })
 	if len(st.Folders)+len(st.Mounts)+len(st.PrivateFolders) == 0 {
-		return st, api.Errorf(api.CodeFailed, "status: %q is not the name or top directory of a folder on this machine", o.folder).WithHint("list folders with `lockstep folder ls`, or check a path with `lockstep why PATH`")
+		return st, api.Errorf(api.CodeFailed, "status: %s is not the name or top directory of a folder on this machine", render.Quoted(o.folder)).WithHint("list folders with `lockstep folder ls`, or check a path with `lockstep why PATH`")
 	}
 	st.Unsubscribed = nil
 	st.Alerts = slices.DeleteFunc(st.Alerts, func(a api.Alert) bool { return a.Cause.Folder != "" && a.Cause.Folder != o.folder })

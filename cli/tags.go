@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
 func newTagCommand(a *app) *cobra.Command {
@@ -95,8 +96,8 @@ func newTagsCommand(a *app) *cobra.Command {
 			if len(args) == 1 {
 				r.Folder = args[0]
 				if !isName(r.Folder) {
-					return badUsage("tags: %q is not the name or the directory of a folder; see `lockstep folder ls`",
-						args[0])
+					return badUsage("tags: %s is not the name or the directory of a folder; see `lockstep folder ls`",
+						render.Quoted(args[0]))
 				}
 			}
 			return runTags(cmd.Context(), a, r)

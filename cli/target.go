@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/cli/timespec"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
@@ -36,7 +37,7 @@ func ParseTarget(arg, cwd string) (api.Target, error) {
 	if name, rel, ok := strings.Cut(arg, ":"); ok && isName(name) {
 		rel, err := cleanRel(rel)
 		if err != nil {
-			return t, badUsage("path %q: %s", arg, err)
+			return t, badUsage("path %s: %s", render.Quoted(arg), err)
 		}
 		return api.Target{Folder: name, Rel: api.RawPath(rel)}, nil
 	}
@@ -54,8 +55,8 @@ func ParseTarget(arg, cwd string) (api.Target, error) {
 func ParseTargetRev(arg, cwd string, now time.Time) (api.Target, api.Rev, error) {
 	i := strings.LastIndexByte(arg, '@')
 	if i < 0 {
-		return api.Target{}, api.Rev{}, badUsage("%q has no revision: use PATH@REV, with a revision that `%s` lists",
-			arg, shell.Commandf("lockstep log %s", arg))
+		return api.Target{}, api.Rev{}, badUsage("%s has no revision: use PATH@REV, with a revision that `%s` lists",
+			render.Quoted(arg), shell.Commandf("lockstep log %s", arg))
 	}
 	t, err := ParseTarget(arg[:i], cwd)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/wire"
 )
 
@@ -208,9 +209,9 @@ func (c *Client) transportError(ctx context.Context, err error) error {
 		err = ue.Err
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET) {
-		return Errorf(CodeFailed, "the daemon for home directory %q closed the connection without responding", c.home)
+		return Errorf(CodeFailed, "the daemon for home directory %s closed the connection without responding", render.Quoted(c.home))
 	}
-	return fmt.Errorf("contact the daemon for home directory %q: %w", c.home, err)
+	return fmt.Errorf("contact the daemon for home directory %s: %w", render.Quoted(c.home), err)
 }
 
 func timeoutError(limit time.Duration) *Error {

@@ -23,7 +23,7 @@ func dial(ctx context.Context, home string) (net.Conn, error) {
 		return nil, err
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		return nil, Errorf(CodeFailed, "connect to the daemon for home directory %q: the control socket belongs to another user: %w", home, fs.ErrPermission).
+		return nil, Errorf(CodeFailed, "connect to the daemon for home directory %s: the control socket belongs to another user: %w", render.Quoted(home), fs.ErrPermission).
 			WithHint("run the command as the user who runs the daemon")
 	}
 	return nil, notRunning(home, err)
@@ -32,11 +32,11 @@ func dial(ctx context.Context, home string) (net.Conn, error) {
 func notRunning(home string, cause error) *Error {
 	e := &Error{Code: CodeNotRunning, wrapped: cause}
 	if _, err := os.Stat(home); errors.Is(err, fs.ErrNotExist) {
-		e.Message = fmt.Sprintf("Lockstep is not set up in home directory %q", home)
+		e.Message = fmt.Sprintf("Lockstep is not set up in home directory %s", render.Quoted(home))
 		e.Hint = render.Hint(reason.HomeMissing())
 		return e
 	}
-	e.Message = fmt.Sprintf("the daemon for home directory %q is not running", home)
+	e.Message = fmt.Sprintf("the daemon for home directory %s is not running", render.Quoted(home))
 	if r, ok := ReadLastRun(home); ok {
 		e.Message += fmt.Sprintf("; %s (it started at %s)", render.Message(r.Reason("")), r.Started.Local().Format("2006-01-02 15:04"))
 	}

@@ -162,8 +162,8 @@ func Inert(text string) string { return strings.ReplaceAll(text, "`", `\x60`) }
 // windowsPath matches the start of an absolute path on Windows: a drive, or a server on the network.
 var windowsPath = regexp.MustCompile(`^([A-Za-z]:|\\)\\`)
 
-// quoted puts a name in quotes. The backslashes of a Windows path are not doubled.
-func quoted(name string) string {
+// Quoted puts a name or a path in quotes. Unlike %q, it does not double the backslashes of a Windows path.
+func Quoted(name string) string {
 	text := strconv.Quote(name)
 	if windowsPath.MatchString(name) {
 		text = strings.ReplaceAll(text, `\\`, `\`)
@@ -179,7 +179,7 @@ func fill(template string, r *reason.Reason, folder string) string {
 		case "{folder:quoted}":
 			return strconv.Quote(folder)
 		case "{path}":
-			return quoted(r.Path)
+			return Quoted(r.Path)
 		case "{path:plain}":
 			return Inert(r.Path)
 		case "{path:raw}": // only for command, which does the quoting
@@ -229,7 +229,7 @@ func fill(template string, r *reason.Reason, folder string) string {
 		case "{time:day}":
 			return r.Time.Local().Format(time.DateOnly)
 		case "{detail:quoted}":
-			return quoted(r.Detail)
+			return Quoted(r.Detail)
 		case "{detail}":
 			return Inert(strings.ReplaceAll(r.Detail, "\n", "; "))
 		case "{detail:worded}": // for a detail that is a message already, and may have advice of its own

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -106,13 +107,13 @@ func (w *restorer) open(info api.TreeInfo) error {
 	}
 	w.res.To = dest
 	if st, err := os.Stat(root); err == nil && !st.IsDir() {
-		return fmt.Errorf("restore to %q: the destination is a file; specify a directory", root)
+		return fmt.Errorf("restore to %s: the destination is a file; specify a directory", render.Quoted(root))
 	} else if _, lerr := os.Lstat(root); err != nil && lerr == nil {
-		return fmt.Errorf("restore to %q: the destination is a broken symlink", root)
+		return fmt.Errorf("restore to %s: the destination is a broken symlink", render.Quoted(root))
 	}
 	resolved, err := ResolvePath(root)
 	if err != nil {
-		return fmt.Errorf("restore to %q: %w", root, err)
+		return fmt.Errorf("restore to %s: %w", render.Quoted(root), err)
 	}
 	if err := w.checkDestination(filepath.Join(resolved, w.name)); err != nil {
 		return err
