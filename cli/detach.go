@@ -11,8 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"gopkg.in/natefinch/lumberjack.v2"
-
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
@@ -22,11 +20,6 @@ const (
 	// maxCrashLog is the size in bytes above which the crash log is emptied before a start.
 	maxCrashLog = 1 << 20
 )
-
-// newLogFile returns a writer for the node's log file. It keeps one rotated file.
-func newLogFile(home string) io.WriteCloser {
-	return &lumberjack.Logger{Filename: node.Paths(home).LogFile, MaxSize: maxLogMiB, MaxBackups: 1}
-}
 
 // openCrashLog opens the file that receives a detached process's stderr, and returns its size. It
 // is separate from the log because an inherited descriptor cannot follow a rotation.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/lockstep-sync/lockstep/cli/logfile"
 	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/cli/service"
 	"github.com/lockstep-sync/lockstep/cli/session"
@@ -237,7 +238,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 	}
 	logOutput := a.out.Messages()
 	if o.toFile {
-		file := newLogFile(home)
+		file := logfile.New(node.Paths(home).LogFile, maxLogMiB)
 		defer file.Close()
 		logOutput = file
 	}
@@ -259,7 +260,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 			return err
 		}
 	} else if !hasNode(home) {
-		return fmt.Errorf("Lockstep is not set up in home directory %q; set it up with `lockstep up PATH`", home) //nolint:staticcheck // It starts with a name.
+		return fmt.Errorf("Lockstep is not set up in home directory %s; set it up with `lockstep up PATH`", render.Quoted(home)) //nolint:staticcheck // It starts with a name.
 	}
 	if err := takeOver(parent, a, home); err != nil {
 		return fmt.Errorf("take over from the running daemon: %w", err)
