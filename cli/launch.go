@@ -31,8 +31,7 @@ the desktop also runs it with --no-browser when you log in.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			err := withoutOwnConsole(a.node.Program, func() error { return runLaunch(cmd.Context(), a, noBrowser) })
 			if err != nil && a.env.hasDisplay() && !a.out.IsTerminal(a.out.Stderr) {
-				// Nobody reads the output of a launcher.
-				_ = desktop.Notify(cmd.Context(), "Lockstep could not start", api.ErrorText(err))
+				showFailedLaunch(cmd.Context(), err, noBrowser) // Nobody reads the output of a launcher.
 			}
 			return err
 		},
@@ -41,12 +40,25 @@ the desktop also runs it with --no-browser when you log in.`,
 	return cmd
 }
 
+// failedStartTitle is the heading above the reason why the daemon has not started.
+const failedStartTitle = "Lockstep could not start"
+
+// showFailedLaunch interrupts only a user who is waiting for the browser. At login, a notification is enough.
+func showFailedLaunch(ctx context.Context, cause error, noBrowser bool) {
+	text := api.ErrorText(cause)
+	if !noBrowser && desktop.Alert(failedStartTitle, text) {
+		return
+	}
+	_ = desktop.Notify(ctx, failedStartTitle, text) // There is no other place to say it.
+}
+
 func runLaunch(ctx context.Context, a *app, noBrowser bool) error {
 	home, err := a.env.home()
 	if err != nil {
 		return err
 	}
-	if hasNode(home) {
+	isSetUp := hasNode(home)
+	if isSetUp {
 		// The tray is shown even if the daemon fails to start, since it says so.
 		if err := errors.Join(startTray(a, home), ensureRunning(ctx, a, home)); err != nil {
 			return err
@@ -55,7 +67,14 @@ func runLaunch(ctx context.Context, a *app, noBrowser bool) error {
 	if noBrowser {
 		return nil
 	}
-	return runUI(ctx, a, api.UILoginRequest{}, false)
+	if err := runUI(ctx, a, api.UILoginRequest{}, false); err != nil {
+		return err
+	}
+	// The set-up page starts the tray only for someone who wants Lockstep to start at login.
+	if !isSetUp && runtime.GOOS == "windows" {
+		return startTray(a, home) // It runs in the home directory, which runUI has created.
+	}
+	return nil
 }
 
 // ensureRunning starts the daemon of a machine that is set up, unless something else has.

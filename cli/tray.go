@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/cli/session"
 	"github.com/lockstep-sync/lockstep/cli/tray"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/desktop"
 )
 
 func newTrayCommand(a *app) *cobra.Command {
@@ -34,7 +35,13 @@ func runTray(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	start := func(ctx context.Context) error { return startForTray(ctx, a, home) }
+	start := func(ctx context.Context) error {
+		err := startForTray(ctx, a, home)
+		if err != nil && ctx.Err() == nil {
+			desktop.Alert(failedStartTitle, api.ErrorText(err)) // The menu has closed, and has room for only a few words.
+		}
+		return err
+	}
 	err = tray.Run(ctx, tray.Options{Home: home, Start: start, Messages: a.out.Stderr})
 	if errors.Is(err, tray.ErrAlreadyShown) {
 		fmt.Fprintln(a.out.Stderr, err)

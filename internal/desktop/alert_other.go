@@ -1,0 +1,6 @@
+//go:build !windows
+
+package desktop
+
+// Alert returns false, because only Windows has a message box that needs no graphical library.
+func Alert(_, _ string) (wasShown bool) { return false }
