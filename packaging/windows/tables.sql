@@ -15,21 +15,38 @@ INSERT INTO `Environment` (`Environment`, `Name`, `Value`, `Component_`) VALUES 
 INSERT INTO `InstallExecuteSequence` (`Action`, `Sequence`) VALUES ('RemoveEnvironmentStrings', 3300);
 INSERT INTO `InstallExecuteSequence` (`Action`, `Sequence`) VALUES ('WriteEnvironmentStrings', 5200);
 
--- Type 98 runs a program and ignores its result. These come before InstallValidate (1400), which looks for files in use.
+-- Type 66 runs the program Windowless from the Binary table, and ignores its result.
+-- These two come before InstallValidate (1400), which looks for files in use.
 INSERT INTO `CustomAction` (`Action`, `Type`, `Source`, `Target`)
-  VALUES ('CloseAll', 98, 'LocalAppDataFolder', '"[INSTALLDIR]lockstep.exe" service close-all');
+  VALUES ('CloseAll', 66, 'Windowless', '"[INSTALLDIR]lockstep.exe" service close-all');
 INSERT INTO `InstallExecuteSequence` (`Action`, `Condition`, `Sequence`) VALUES ('CloseAll', 'Installed OR PREVIOUS', 1380);
 INSERT INTO `CustomAction` (`Action`, `Type`, `Source`, `Target`)
-  VALUES ('RemoveAutostart', 98, 'LocalAppDataFolder', '"[INSTALLDIR]lockstep.exe" service uninstall');
+  VALUES ('RemoveAutostart', 66, 'Windowless', '"[INSTALLDIR]lockstep.exe" service uninstall');
 INSERT INTO `InstallExecuteSequence` (`Action`, `Condition`, `Sequence`)
   VALUES ('RemoveAutostart', 'REMOVE = "ALL" AND NOT UPGRADINGPRODUCTCODE', 1390);
 
--- Type 226 starts a program and does not wait. After a double click, the browser opens.
+-- After a double click, the browser opens. `launch` continues in the background, so the installer does not wait for it.
 INSERT INTO `CustomAction` (`Action`, `Type`, `Source`, `Target`)
-  VALUES ('Launch', 226, 'LocalAppDataFolder', '"[INSTALLDIR]lockstep.exe" launch');
+  VALUES ('Launch', 66, 'Windowless', '"[INSTALLDIR]lockstep.exe" launch');
 INSERT INTO `InstallUISequence` (`Action`, `Condition`, `Sequence`) VALUES ('Launch', 'NOT REMOVE', 1310);
 
 -- An unattended upgrade skips InstallUISequence, and must still start what CloseAll has ended.
 INSERT INTO `CustomAction` (`Action`, `Type`, `Source`, `Target`)
-  VALUES ('Resume', 226, 'LocalAppDataFolder', '"[INSTALLDIR]lockstep.exe" launch --no-browser');
+  VALUES ('Resume', 66, 'Windowless', '"[INSTALLDIR]lockstep.exe" launch --no-browser');
 INSERT INTO `InstallExecuteSequence` (`Action`, `Condition`, `Sequence`) VALUES ('Resume', 'UILevel < 4 AND NOT REMOVE', 6610);
+
+-- A failed upgrade must also start what CloseAll has ended. Type 1346 is type 66 during a rollback. That runs backwards, so
+-- the action comes before RemoveExistingProducts (1550), to find the old program back in its place. Windows allows an
+-- action there only if InstallExecute follows it.
+INSERT INTO `CustomAction` (`Action`, `Type`, `Source`, `Target`)
+  VALUES ('ResumeAfterRollback', 1346, 'Windowless', '"[INSTALLDIR]lockstep.exe" launch --no-browser');
+INSERT INTO `InstallExecuteSequence` (`Action`, `Condition`, `Sequence`) VALUES ('ResumeAfterRollback', 'PREVIOUS', 1510);
+INSERT INTO `InstallExecuteSequence` (`Action`, `Condition`, `Sequence`) VALUES ('InstallExecute', 'PREVIOUS', 1520);
+
+-- An upgrade can also end before there is anything to roll back, as on a full disk. -2 follows Cancel, and -3 a failure.
+INSERT INTO `CustomAction` (`Action`, `Type`, `Source`, `Target`)
+  VALUES ('ResumeAfterCancel', 66, 'Windowless', '"[INSTALLDIR]lockstep.exe" launch --no-browser');
+INSERT INTO `InstallUISequence` (`Action`, `Condition`, `Sequence`) VALUES ('ResumeAfterCancel', 'PREVIOUS AND NOT NEWER', -2);
+INSERT INTO `CustomAction` (`Action`, `Type`, `Source`, `Target`)
+  VALUES ('ResumeAfterFailure', 66, 'Windowless', '"[INSTALLDIR]lockstep.exe" launch --no-browser');
+INSERT INTO `InstallUISequence` (`Action`, `Condition`, `Sequence`) VALUES ('ResumeAfterFailure', 'PREVIOUS AND NOT NEWER', -3);

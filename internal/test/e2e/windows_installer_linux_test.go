@@ -10,12 +10,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 )
 
@@ -58,8 +60,10 @@ func TestWindowsInstaller(t *testing.T) {
 	defer pc.logIfFailed()
 	pc.installAndJoin(ctx)
 	pc.useTray()
+	pc.failToStart()
 	pc.crash()
 	pc.signOutAndIn()
+	pc.failToUpgrade()
 	pc.upgrade()
 	pc.uninstall()
 }
@@ -71,6 +75,7 @@ func (pc windowsPC) installAndJoin(ctx context.Context) {
 	must(pc.t, os.WriteFile(pc.path(windowsHome+"/config.toml"), fmt.Appendf(nil, "listen = %q\n", freeAddress(pc.t)), 0o600))
 	pc.run("msiexec", "/i", pc.installer("1.0.0"))
 	page := pc.d.waitOpened("http://")
+	pc.d.waitTrayIcon("attention") // It does not depend on the choice to start at sign-in.
 	for _, file := range []string{filepath.Join(pc.installers, "lockstep_1.0.0_windows_amd64.msi"), pc.path(windowsProgram)} {
 		pc.d.run("osslsigncode", "verify", "-CAfile", filepath.Join(pc.installers, "signing.crt"), "-in", file)
 	}
@@ -115,9 +120,50 @@ func (pc windowsPC) useTray() {
 	pc.waitProcesses(anyProcess, 1) // Only the tray is left, so nothing can undo the stop.
 	pc.d.useTrayMenu("attention", "wine-stopped", chooseFirst)
 	pc.checkSyncs("started")
+	pc.quitTray()
+}
+
+func (pc windowsPC) quitTray() {
 	bottom := pc.d.openTrayMenu("synced", "wine-quit")
 	pc.d.closeTrayMenu(fmt.Sprintf("mousemove 80 %d click 1", bottom-12))
 	pc.waitProcesses(trayProcess, 0)
+}
+
+func (pc windowsPC) failToStart() {
+	pc.t.Log("The Start menu and the tray say why the daemon does not start")
+	pc.lockstep("stop")
+	if out, _ := pc.output(pc.path(windowsProgram), "status"); !strings.Contains(out, `"C:\users\root\`) {
+		pc.t.Errorf("the error does not name the home directory as Windows does: %s", out)
+	}
+	file := pc.path(windowsHome + "/config.toml")
+	config, err := os.ReadFile(file)
+	must(pc.t, err)
+	must(pc.t, os.WriteFile(file, []byte("mistake = 1\n"), 0o600))
+	pc.run("start", "/unix", pc.path(windowsShortcut))
+	pc.closeFailureBox("wine-failed-launch")
+	pc.d.useTrayMenu("attention", "wine-failed", "mousemove 80 37 click 1")
+	pc.closeFailureBox("wine-failed-start")
+
+	must(pc.t, os.WriteFile(file, config, 0o600))
+	pc.lockstep("launch", "--no-browser")
+	pc.checkSyncs("repaired")
+	pc.quitTray()
+}
+
+func (pc windowsPC) closeFailureBox(screenshot string) {
+	pc.t.Helper()
+	search := []string{"search", "--onlyvisible", "--name", "Lockstep could not start"}
+	pc.d.until("the message box", func() error { return pc.d.command("xdotool", search...).Run() })
+	pc.d.screenshot(screenshot)
+	pc.d.until("the message box to close", func() error {
+		window, err := pc.d.command("xdotool", search...).Output()
+		if err != nil {
+			return nil
+		}
+		// This fails if the box has just closed.
+		_ = pc.d.command("xdotool", "mousemove", "--window", lastLine(string(window)), "5", "5", "click", "1", "key", "Return").Run()
+		return errors.New("it is open")
+	})
 }
 
 func (pc windowsPC) crash() {
@@ -146,9 +192,51 @@ func (pc windowsPC) signOutAndIn() {
 	pc.waitNoConsole()
 }
 
+// failToUpgrade fails before the old version is removed, because Wine's rollback would not bring that back.
+func (pc windowsPC) failToUpgrade() {
+	for _, failure := range []struct{ when, sequence, display string }{
+		{"in its transaction", "1530", "/qn"},
+		{"before its transaction", "1410", "/qf"},
+	} {
+		pc.t.Log("Lockstep runs again after an upgrade that fails", failure.when)
+		broken := pc.path("broken.msi")
+		pc.d.run("cp", filepath.Join(pc.installers, "lockstep_1.0.1_windows_amd64.msi"), broken)
+		// Type 2 fails if its program does, and Windowless fails without arguments.
+		pc.d.run("msibuild", broken,
+			"-q", "INSERT INTO `CustomAction` (`Action`, `Type`, `Source`) VALUES ('Fail', 2, 'Windowless')",
+			"-q", "INSERT INTO `InstallExecuteSequence` (`Action`, `Sequence`) VALUES ('Fail', "+failure.sequence+")")
+		before := pc.waitProcesses(daemonProcess, 1)[0]
+		if _, err := pc.output("msiexec", "/i", `C:\broken.msi`, failure.display); err == nil {
+			pc.t.Fatal("the broken installer has succeeded")
+		}
+		if pc.waitProcesses(daemonProcess, 1)[0] == before {
+			pc.t.Error("the installer has not stopped the daemon")
+		}
+		pc.checkSyncs("failed " + failure.when)
+		pc.d.waitTrayIcon("synced")
+	}
+}
+
+// withoutConsole calls run, and fails the test if it sees a console window meanwhile.
+func (pc windowsPC) withoutConsole(run func()) {
+	ctx, cancel := context.WithCancel(pc.ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel()
+	watcher.Go(func() {
+		for ctxutil.Sleep(ctx, 20*time.Millisecond) == nil {
+			if err := pc.checkNoConsole(); err != nil {
+				pc.t.Error("a console has opened:", err)
+				return
+			}
+		}
+	})
+	run()
+}
+
 func (pc windowsPC) upgrade() {
 	pc.t.Log("An unattended upgrade replaces the running program, and a downgrade is refused")
-	pc.run("msiexec", "/i", pc.installer("1.0.1"), "/qn")
+	pc.withoutConsole(func() { pc.run("msiexec", "/i", pc.installer("1.0.1"), "/qn") })
 	pc.checkSyncs("upgraded")
 	pc.d.waitTrayIcon("synced")
 	if err := pc.command("msiexec", "/i", pc.installer("1.0.0"), "/qn").Run(); err == nil {
@@ -216,17 +304,20 @@ func (pc windowsPC) waitGone(path string) {
 	})
 }
 
-// waitNoConsole waits until no console window is open. A console without a window is "headless".
+// waitNoConsole waits until no console window is open.
 func (pc windowsPC) waitNoConsole() {
 	pc.t.Helper()
-	pc.d.until("the consoles to close", func() error {
-		for _, args := range pc.processes("conhost.exe") {
-			if !slices.Contains(args, "--headless") {
-				return fmt.Errorf("%q is running", args)
-			}
+	pc.d.until("the consoles to close", pc.checkNoConsole)
+}
+
+// checkNoConsole fails if a console window is open. A console without a window is "headless".
+func (pc windowsPC) checkNoConsole() error {
+	for _, args := range pc.processes("conhost.exe") {
+		if !slices.Contains(args, "--headless") {
+			return fmt.Errorf("%q is running", args)
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // waitProcesses waits for a number of Lockstep's processes of one kind, and returns their Linux process IDs.
