@@ -96,7 +96,8 @@ func (s outsiderScan) bringsContent(x history.Record) bool {
 		return false
 	}
 	previous := s.tree.At(x.ID, x.Revision-1)
-	return previous.Hash != x.Hash
+	// A deletion keeps the last hash, but the version that brought it may be pruned.
+	return !previous.IsLive() || previous.Hash != x.Hash
 }
 
 func (s outsiderScan) isByOutsider(r id.Revision) bool {

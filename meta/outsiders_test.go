@@ -74,3 +74,20 @@ func TestOutsiderContentOutlastsPruning(t *testing.T) {
 	w.equal("the pruned upload", w.current("renamed").Gap, id.Revision(2))
 	w.wantFromOutsiders(&OutsiderContent{}, map[id.Path]bool{"renamed": true, "still own": false})
 }
+
+// A deletion keeps the hash of the file, which must not pass for proof that the folder already had the content.
+func TestOutsiderContentHasAFileThatIsSavedAgainAfterPruning(t *testing.T) {
+	t.Parallel()
+	w, none := newWorld(t), command.Base{}
+	bob := w.addGuest(nodeA, "bob")
+	w.must(w.save(bob, put("upload", none, file("macro"))))
+	again := w.guestChanges(put("upload", w.head(), file("other")))[0]
+	w.commit(nodeA, del("upload", w.head()))
+	w.commit(nodeA, put("own", none, file("mine")))
+	w.prune(command.RevisionRange{First: 1, Last: 1})
+
+	again.Old.Content, again.New.Content = again.New.Content, file("macro").Content
+	again.New.Name = "back"
+	w.must(w.saveChanges(bob, again))
+	w.wantFromOutsiders(&OutsiderContent{}, map[id.Path]bool{"back": true, "own": false})
+}
