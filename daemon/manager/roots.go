@@ -87,6 +87,14 @@ func (m *Manager) claimID(f id.Folder, name string) (release func(), err error) 
 	}, nil
 }
 
+// CheckRoot fails if root, which must have no symlinks, cannot become a folder because of where it is. It does not
+// look below root, so it is quick. It is safe for concurrent use.
+func (m *Manager) CheckRoot(root string) error {
+	m.changeMu.Lock()
+	defer m.changeMu.Unlock()
+	return m.checkRoot(root)
+}
+
 // checkRoot verifies that root is a directory that overlaps neither the home directory nor
 // another folder, and has no marked ancestor. The caller must hold changeMu.
 func (m *Manager) checkRoot(root string, own ...id.Folder) error {

@@ -40,7 +40,7 @@ func (n *node) api() api.Handlers {
 	}
 	estimator := &space.Estimator{
 		Home: n.home, Machine: n.machine, Members: n.members, Quorum: n.quorum, Folders: n.registry,
-		Chunks: n.chunks, Level: n.proposer.Level,
+		Chunks: n.chunks, Level: n.proposer.Level, CheckRoot: n.manager.CheckRoot,
 	}
 	shares := newShareAdmin(n, n.gateway.URL)
 	resender := shareadmin.Resender{

@@ -113,6 +113,19 @@ func TestNestedRoots(t *testing.T) {
 	}
 }
 
+// The estimate comes first, and must not measure a directory that cannot be added.
+func TestEstimateRefusesDirectoryAroundHome(t *testing.T) {
+	t.Parallel()
+	base, h := newHome(t)
+	ctx := testContext(t)
+	stop := startNode(t, ctx, h)
+	defer stop()
+	_, err := api.OpFolderEstimate.Call(ctx, api.NewClient(h), api.FolderAddRequest{Path: api.RawPath(base)})
+	if err == nil || !strings.Contains(err.Error(), "overlaps Lockstep's home directory") {
+		t.Errorf("got %v, want a refusal", err)
+	}
+}
+
 // writeMarker makes root look like the root of folder f.
 func writeMarker(root string, f id.Folder) error {
 	path := folder.MarkerPath(root)

@@ -34,6 +34,8 @@ type Estimator struct {
 	Folders *manager.Registry
 	Chunks  *chunks.Store
 	Level   func() level.Level
+	// CheckRoot refuses a directory that cannot be added, without walking it.
+	CheckRoot func(root string) error
 }
 
 // Estimate handles api.OpFolderEstimate.
@@ -42,7 +44,7 @@ func (e *Estimator) Estimate(ctx context.Context, r api.FolderAddRequest) (out a
 	if err != nil {
 		return out, reason.Errorf(reason.InvalidRequest(), "estimate space: %w", err)
 	}
-	dir, base, exists, err := openNearest(string(r.Path))
+	dir, root, exists, err := openNearest(string(r.Path))
 	if err != nil {
 		return out, reason.Errorf(reason.DirectoryMissing(), "estimate space: %w", err)
 	}
@@ -54,16 +56,24 @@ func (e *Estimator) Estimate(ctx context.Context, r api.FolderAddRequest) (out a
 	if total == 0 {
 		return out, fmt.Errorf("the disk of %s does not report its size", r.Path)
 	}
+	// Refuse before the scan, which can take minutes.
+	manager.CatchUp(ctx, e.Members, e.Quorum)
+	name := e.Folders.NameFor(r.Name, root)
+	if f, err := e.Folders.ByName(name); err == nil && e.Folders.Engine(f.ID) != nil {
+		return out, reason.Errorf(reason.FolderNameTaken(), "%q is already on this machine", name)
+	}
 	files := survey{dir: dir, only: only}
 	if exists {
+		if err := e.CheckRoot(root); err != nil {
+			return out, fmt.Errorf("estimate space: %w", err)
+		}
 		if err := files.scan(ctx); err != nil {
 			return out, err
 		}
 	}
 	p := plan{adviser: adviser{self: e.Members.Self(), name: e.Members.Name}, partial: only != nil}
 	p.household = e.Level() >= level.Household
-	manager.CatchUp(ctx, e.Members, e.Quorum)
-	if p.replication, err = e.readFolder(ctx, e.Folders.NameFor(r.Name, base), &files); err != nil {
+	if p.replication, err = e.readFolder(ctx, name, &files); err != nil {
 		return out, err
 	}
 	p.current = files.current()
@@ -100,20 +110,20 @@ func warningsAbout(ctx context.Context, path string) []api.Warning {
 	return found.Warnings
 }
 
-// openNearest opens the directory at path, or its parent if it does not exist. base is its name.
-func openNearest(path string) (dir vfs.FS, base string, exists bool, err error) {
+// openNearest opens the directory at path, or its parent if it does not exist. If it does, root is its real path.
+func openNearest(path string) (dir vfs.FS, root string, exists bool, err error) {
 	resolved, err := filepath.EvalSymlinks(path)
-	base = filepath.Base(resolved)
+	root = resolved
 	exists = !errors.Is(err, fs.ErrNotExist)
 	if !exists {
-		base = filepath.Base(path)
+		root = path
 		resolved, err = filepath.EvalSymlinks(filepath.Dir(path))
 	}
 	if err != nil {
 		return nil, "", false, err
 	}
 	dir, err = vfs.OpenReal(resolved)
-	return dir, base, exists, err
+	return dir, root, exists, err
 }
 
 // readFolder looks up the named folder in the cluster, and adds its files and versions to the survey. It returns the
@@ -127,9 +137,6 @@ func (e *Estimator) readFolder(ctx context.Context, name string, files *survey) 
 	}
 	if !exists {
 		return e.newFolder(), nil
-	}
-	if e.Folders.Engine(f.ID) != nil {
-		return meta.Replication{}, reason.Errorf(reason.FolderNameTaken(), "%q is already on this machine", name)
 	}
 	r, err := v.Keepers(f.ID).Replication()
 	if err != nil {
