@@ -28,6 +28,7 @@ const (
 	Syncthing = "Syncthing"
 	Nextcloud = "Nextcloud"
 	Dropbox   = "Dropbox"
+	OneDrive  = "OneDrive"
 )
 
 // Findings is what other programs have left in a directory.
@@ -234,6 +235,9 @@ func (s *survey) findings() (Findings, error) {
 		if s.syncing[program.name] {
 			s.warn(reason.OtherProgramSyncs(program.name))
 		}
+	}
+	if overlapsOneDrive(s.root) {
+		s.warn(reason.OtherProgramSyncs(OneDrive))
 	}
 	if s.placeholders > 0 {
 		s.warn(reason.HasPlaceholders(s.placeholders, string(s.firstPlaceholder)))

@@ -147,3 +147,19 @@ func TestSettingsNameTheDirectory(t *testing.T) {
 		t.Error("the list of processes is wrong")
 	}
 }
+
+// OneDrive syncs Documents even if no file in it is a placeholder.
+func TestWarnsOfOneDrive(t *testing.T) {
+	home := newDir(t, "OneDrive/Documents/a=1", "Documents/a=1")
+	t.Setenv("OneDrive", filepath.Join(home, "OneDrive"))
+	for dir, want := range map[string]bool{"OneDrive/Documents": true, "Documents": false} {
+		found, err := Examine(t.Context(), filepath.Join(home, dir))
+		if err != nil {
+			t.Fatal(err)
+		}
+		warned := len(found.Warnings) == 1 && found.Warnings[0].Cause.String() == reason.OtherProgramSyncs(OneDrive).String()
+		if warned != want {
+			t.Errorf("%s: got the warnings %v", dir, found.Warnings)
+		}
+	}
+}

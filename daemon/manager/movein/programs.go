@@ -67,11 +67,7 @@ func (p program) settingsNaming(root string) (files []string) {
 		if below, ok := strings.CutPrefix(dir, "~"); ok {
 			dir = filepath.Join(home, below)
 		}
-		dir, err := filepath.EvalSymlinks(dir)
-		if err != nil || !filepath.IsAbs(dir) {
-			return false
-		}
-		return contains(dir, root) || contains(root, dir)
+		return overlaps(dir, root)
 	}
 	for _, base := range []string{home, config} {
 		if base == "" {
@@ -86,6 +82,22 @@ func (p program) settingsNaming(root string) (files []string) {
 		}
 	}
 	return files
+}
+
+// overlapsOneDrive reports whether OneDrive syncs root or a part of it. On Windows, OneDrive puts its directories into
+// the user's environment. It has no rules to translate, so it is not among programs.
+func overlapsOneDrive(root string) bool {
+	variables := []string{"OneDrive", "OneDriveConsumer", "OneDriveCommercial"}
+	return slices.ContainsFunc(variables, func(name string) bool { return overlaps(os.Getenv(name), root) })
+}
+
+// overlaps reports whether another program's directory is root, is in it or is around it.
+func overlaps(dir, root string) bool {
+	dir, err := filepath.EvalSymlinks(dir)
+	if err != nil || !filepath.IsAbs(dir) {
+		return false
+	}
+	return contains(dir, root) || contains(root, dir)
 }
 
 // contains reports whether path is dir or is below it.
