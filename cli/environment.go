@@ -5,10 +5,12 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/cli/timespec"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/spelling/offer"
 )
 
 // environment locates the node's home directory, and interprets paths and times from the point
@@ -100,6 +102,9 @@ func (e *environment) belowUserHome(dir string) (rel string, in bool) {
 
 // suggestPath returns an example local path for a directory of that name, as an argument of a shell.Command.
 func (e *environment) suggestPath(name string) string {
+	if path, ok := offer.Known()[strings.ToLower(name)]; ok {
+		return path
+	}
 	if e.getenv("HOME") != "" {
 		return "~/" + name
 	}

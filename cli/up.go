@@ -24,6 +24,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/shell"
+	"github.com/lockstep-sync/lockstep/internal/spelling/offer"
 )
 
 func newUpCommand(a *app) *cobra.Command {
@@ -580,7 +581,7 @@ func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc api.Servic
 	for _, f := range others {
 		dir := cmp.Or(f.SuggestedDirectory, f.Name)
 		fmt.Fprintf(&sb, "\n  %s", shell.Commandf("lockstep up --name %s %s", f.Name, a.env.suggestPath(dir)))
-		if hasUserFiles(filepath.Join(a.env.getenv("HOME"), dir)) {
+		if hasUserFiles(offer.Path(a.env.getenv("HOME"), dir)) {
 			sb.WriteString("\n    (that directory has files, which would be merged with the folder's)")
 		}
 	}

@@ -30,7 +30,7 @@ func (u *upCommand) chooseFolder(ctx context.Context, r api.FolderAddRequest) (s
 		return "", nil
 	}
 	root := realPath(string(r.Path))
-	ownName := spelling.FolderName(filepath.Base(root))
+	ownName := spelling.FolderName(spelling.Base(root))
 	offered, err := u.foldersToOffer(ctx, root)
 	if err != nil {
 		return "", u.explainAddError(err)

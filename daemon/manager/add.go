@@ -63,7 +63,7 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	if err != nil {
 		return res, reason.Errorf(reason.DirectoryMissing(), "add folder: %w", err)
 	}
-	written := cmp.Or(r.Name, filepath.Base(root))
+	written := cmp.Or(r.Name, spelling.Base(root))
 	if spelling.FolderName(written) != spelling.FormerFolderName(written) {
 		CatchUp(ctx, s.opts.Members, s.opts.Quorum) // The name depends on which of the two exists.
 	}
@@ -89,7 +89,8 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	}
 	rules := rulesToMoveIn(found, dir)
 	res.Warnings = found.Warnings
-	f, joined, err := s.findOrCreate(ctx, name, directoryToSuggest(name, root), dir.Own(), previous, r.DryRun)
+	suggestion := cmp.Or(directoryToSuggest(name, root), spelling.Title(name, r.Name)) // It is also the folder's title.
+	f, joined, err := s.findOrCreate(ctx, name, suggestion, dir.Own(), previous, r.DryRun)
 	if voters := cluster.MissingVotersOf(err); voters != nil && previous.IsZero() && s.seemsNew(name, set) {
 		p := mappings.Pending{ID: id.NewFolder(), Name: name, Root: root, Settings: set, Prefer: r.Prefer}
 		res = postponedResult(p, voters, r.DryRun)

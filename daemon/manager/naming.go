@@ -16,7 +16,7 @@ import (
 // NameFor returns the name of the folder that adding root joins or creates. requested is what the user has
 // written, if anything. If that is unusable, so is the result.
 func (r *Registry) NameFor(requested, root string) string {
-	written := filepath.Base(root)
+	written := spelling.Base(root)
 	if requested != "" {
 		if !spelling.IsDirectory(requested) {
 			return requested
@@ -52,13 +52,13 @@ func CatchUp(ctx context.Context, members *cluster.Members, quorum *cluster.Quor
 
 // Title returns api.Folder.Title. root is the folder's directory on this node, if it has one.
 func Title(f meta.Folder, root string) string {
-	return spelling.Title(f.Name, f.Directory(), filepath.Base(root))
+	return spelling.Title(f.Name, f.Directory(), spelling.Base(root))
 }
 
 // directoryToSuggest returns the name of root if that is of use on other machines, and otherwise "". It is for a
 // folder "docs" at ~/Documents, but not for one at /srv/data.
 func directoryToSuggest(name, root string) string {
-	base := filepath.Base(root)
+	base := spelling.Base(root)
 	if base != name && filepath.Dir(root) == userHome() && spelling.IsDirectory(base) {
 		return base
 	}
@@ -69,7 +69,7 @@ func directoryToSuggest(name, root string) string {
 func suggestDirectories(list []api.Folder, records []meta.Folder) {
 	home := userHome()
 	isSynced := func(dir string) bool {
-		return slices.ContainsFunc(list, func(f api.Folder) bool { return f.Path == filepath.Join(home, dir) })
+		return slices.ContainsFunc(list, func(f api.Folder) bool { return f.Path == offer.Path(home, dir) })
 	}
 	recorded := make(map[string]string)
 	for _, rec := range records {

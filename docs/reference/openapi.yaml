@@ -5865,6 +5865,12 @@ components:
             - device
             - login
           type: string
+        known_directories:
+          additionalProperties:
+            type: string
+          description: With windows_profile, the paths of Documents, Pictures and the like, by their names in lower case.
+          type: object
+          x-omitempty: true
         name:
           description: The name under which the caller's changes appear.
           type: string

@@ -1,6 +1,7 @@
 package spelling
 
 import (
+	"path/filepath"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -12,6 +13,21 @@ import (
 
 // maxDirectory, in bytes, leaves room for a suffix within the limit of common file systems.
 const maxDirectory = 180
+
+// Base returns what people call the directory at root, which must be a clean path. That is its last element, except
+// for the top of a drive or of a network share on Windows, which has none.
+func Base(root string) string {
+	volume := filepath.VolumeName(root)
+	isTop := volume != "" && len(root) <= len(volume)+1
+	if !isTop {
+		return filepath.Base(root)
+	}
+	name := volume[strings.LastIndex(volume, `\`)+1:]
+	if letter, isDrive := strings.CutSuffix(name, ":"); isDrive {
+		return "Drive " + strings.ToUpper(letter)
+	}
+	return name
+}
 
 // FolderName returns the name of a new folder that people know as written.
 func FolderName(written string) string {

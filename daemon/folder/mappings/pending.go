@@ -3,7 +3,6 @@ package mappings
 import (
 	"cmp"
 	"fmt"
-	"path/filepath"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
@@ -54,7 +53,7 @@ func ToKeep(h home.Dir, names map[id.Folder]string) ([]Pending, error) {
 	for _, f := range m.Folders {
 		all = append(all, Pending{
 			ID:   f.ID,
-			Name: cmp.Or(names[f.ID], spelling.FolderName(filepath.Base(f.Root))),
+			Name: cmp.Or(names[f.ID], spelling.FolderName(spelling.Base(f.Root))),
 			Root: f.Root,
 			// Thin history relies on the other members, so the user must choose it again.
 			Settings: local.Settings{Mode: f.Settings.Mode, Only: f.Settings.Only, Paused: f.Settings.Paused},

@@ -141,7 +141,7 @@ func (r *router) addOwnFolder(ctx context.Context, req api.FolderAddRequest) (ap
 	if err := checkApart(root, now.places(nil)); err != nil {
 		return api.FolderAddResult{}, fmt.Errorf("add folder: %w", err)
 	}
-	name := spelling.FolderName(cmp.Or(req.Name, filepath.Base(root)))
+	name := spelling.FolderName(cmp.Or(req.Name, spelling.Base(root)))
 	if err := now.checkNameFree("add folder", name); err != nil {
 		return api.FolderAddResult{}, err
 	}

@@ -18,10 +18,10 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-// localPath removes quotes around a path, expands a leading ~ and cleans the path. It rejects relative paths, because
-// the user does not know the daemon's working directory.
+// localPath removes quotes around a path, expands a leading ~ and the system's shorthand, and cleans the path. It
+// rejects relative paths, because the user does not know the daemon's working directory.
 func localPath(raw api.RawPath) (api.RawPath, error) {
-	path := withoutQuotes(string(raw))
+	path := expandShorthand(withoutQuotes(string(raw)))
 	if startsAtHome(path) {
 		home, err := os.UserHomeDir()
 		if err != nil {

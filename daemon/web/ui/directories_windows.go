@@ -3,9 +3,12 @@ package ui
 import (
 	"io/fs"
 	"os"
+	"path/filepath"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/windows"
+	"golang.org/x/sys/windows/registry"
 )
 
 // drives lists the drive letters that are in use. It does not touch the drives, because one on the network may hang.
@@ -29,6 +32,19 @@ func hasHiddenAttribute(entry fs.DirEntry) bool {
 	}
 	data, ok := info.Sys().(*syscall.Win32FileAttributeData)
 	return ok && data.FileAttributes&windows.FILE_ATTRIBUTE_HIDDEN != 0
+}
+
+// expandShorthand reads a path as Explorer does: variables such as %USERPROFILE% are replaced, and D: means D:\.
+func expandShorthand(path string) string {
+	if strings.Contains(path, "%") && !isDir(path) { // A directory's real name may look like a variable.
+		if expanded, err := registry.ExpandString(path); err == nil {
+			path = expanded
+		}
+	}
+	if strings.HasSuffix(path, ":") && path == filepath.VolumeName(path) {
+		return path + `\`
+	}
+	return path
 }
 
 // windowsProfile returns the user's home directory, which nobody on Windows knows as ~. It is "" if that is unknown.

@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/sockowner"
+	"github.com/lockstep-sync/lockstep/internal/spelling/offer"
 )
 
 type emptyRequest struct{}
@@ -36,6 +37,8 @@ type sessionResponse struct {
 	Folders        []sessionFolder  `json:"folders" nullable:"false"`
 	PrivateFolders []sessionFolder  `json:"private_folders,omitempty" doc:"People's own folders. The administrator can open them by name, but pages do not list them."`
 	WindowsProfile string           `json:"windows_profile,omitempty" doc:"For the administrator of a machine that runs Windows, the user's home directory."`
+
+	KnownDirectories map[string]string `json:"known_directories,omitempty" doc:"With windows_profile, the paths of Documents, Pictures and the like, by their names in lower case."`
 }
 
 type sessionProblem struct {
@@ -141,7 +144,7 @@ func (h handlers) session(ctx context.Context, _ emptyRequest) (sessionResponse,
 	}
 	res := sessionResponse{
 		Kind: "admin", Name: status.Node.Name, Problems: []sessionProblem{}, Folders: []sessionFolder{},
-		WindowsProfile: windowsProfile(),
+		WindowsProfile: windowsProfile(), KnownDirectories: offer.Known(),
 	}
 	for _, p := range status.Problems {
 		res.Problems = append(res.Problems, sessionProblem{Message: render.Message(p), Hint: render.Hint(p)})

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
@@ -56,6 +57,14 @@ func In(parent, name, suggestion string) string {
 		return similar[0]
 	}
 	return wanted
+}
+
+// Path returns where the user's directory called dir is: in home, unless it is one of Known.
+func Path(home, dir string) string {
+	if path, ok := Known()[strings.ToLower(dir)]; ok {
+		return path
+	}
+	return filepath.Join(home, dir)
 }
 
 // Free returns dir, with a number after it if it is taken.

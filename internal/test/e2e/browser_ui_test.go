@@ -112,6 +112,23 @@ func TestBrowserOffline(t *testing.T) {
 	waitContent(t, u.ctx, treePath(u.laptop, "plan.md"), "oops")
 }
 
+func TestBrowserCallsNewFolderByItsTitle(t *testing.T) {
+	u := newUITest(t)
+	u.signIn(u.desktop)
+	for _, c := range []struct{ directory, name, title string }{
+		{"Meine Fotos Ä", "", "Meine Fotos Ä"},
+		{"scans", "Tax Returns", "Tax Returns"},
+	} {
+		u.click("Add folder")
+		u.fill("Directory", filepath.Join(t.TempDir(), c.directory))
+		if c.name != "" {
+			u.fill("Name", c.name)
+		}
+		u.click("Add")
+		u.see("Added " + c.title)
+	}
+}
+
 func TestBrowserManageFoldersAndMachines(t *testing.T) {
 	u := newUITest(t)
 	u.signIn(u.desktop)

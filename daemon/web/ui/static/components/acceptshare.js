@@ -1,7 +1,7 @@
 import { call } from "../lib/api.js";
 import { count } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
-import { inContainer, proposedDirectory } from "../lib/session.js";
+import { inContainer, proposedDirectory, titleOfNew } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
@@ -59,7 +59,7 @@ export function AcceptShareDialog({ invitation = "" }) {
       }
     }
     const { name, owner } = await call("share/accept", { ...request, send_existing: Boolean(preview) });
-    notify(`Accepted ${name} from ${owner}`);
+    notify(`Accepted ${await titleOfNew(name)} from ${owner}`);
   }
 
   const fields = html`<${InvitationField} ...${control("token")} />

@@ -2,7 +2,7 @@ import { call } from "../lib/api.js";
 import { count, number } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { display, pathOf } from "../lib/path.js";
-import { inContainer, proposedDirectory, site, titleOf } from "../lib/session.js";
+import { inContainer, proposedDirectory, site, titleOf, titleOfNew } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
@@ -250,8 +250,9 @@ export function AddFolderDialog({ name = "", path }) {
       permissions,
       prefer: mustChoose ? prefer : "",
     });
+    const title = await titleOfNew(result.name);
     if (result.pending) {
-      notify(`Added ${result.name}: ${result.notice}`);
+      notify(`Added ${title}: ${result.notice}`);
       return;
     }
     const saved = result.saved ? `. The replaced files are in its history, under ${result.saved.path}` : "";
@@ -260,7 +261,7 @@ export function AddFolderDialog({ name = "", path }) {
       ? `. Nothing in it matches ${result.unmatched.join(", ")}; check Paths to sync in its settings`
       : "";
     const paused = result.cause?.code === "paused" ? ". It syncs when this machine's pause ends" : "";
-    notify(`Added ${titleOf(result.name)}${paused}${unmatched}${translated(result.translated)}${saved}${next}`);
+    notify(`Added ${title}${paused}${unmatched}${translated(result.translated)}${saved}${next}`);
   }
 
   const { status } = useStore(live);

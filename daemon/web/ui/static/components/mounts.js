@@ -1,4 +1,5 @@
 // The directories in which this machine shows folders on demand.
+import { titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Badge, Card, Icon, Sentence } from "./basic.js";
 
@@ -19,7 +20,7 @@ function MountRow({ mount }) {
     <span class="tile neutral"><${Icon} name=${mount.history ? "clock" : "folder"} /></span>
     <div class="grow">
       <div class="inline">
-        <span class="title">${mount.history ? `History of ${mount.folder}` : mount.folder}</span
+        <span class="title">${mount.history ? `History of ${titleOf(mount.folder)}` : titleOf(mount.folder)}</span
         ><${Badge} ...${mountState(mount)} />
       </div>
       <p class="muted">${mount.state === "mounted" ? "At" : "Was at"} ${mount.path}</p>

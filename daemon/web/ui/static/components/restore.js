@@ -4,7 +4,7 @@ import { count, number, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { baseName, display, pathOf, revision, target } from "../lib/path.js";
 import { changedBy } from "../lib/plan.js";
-import { admin, everywhere, refresh } from "../lib/session.js";
+import { admin, everywhere, refresh, titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { ActionBadge, Loaded, Notice, Sentence, Warning } from "./basic.js";
@@ -84,7 +84,7 @@ function report(text, folder, path, result) {
 export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
   const request = { target: target(folder, path), rev: revision(to) };
   const preview = useLoad((signal) => call("rollback", { ...request, dry_run: true }, signal));
-  const name = display(baseName(path)) || folder;
+  const name = display(baseName(path)) || titleOf(folder);
   const verb = path ? "Restore" : "Roll back";
   async function commit() {
     try {

@@ -1,5 +1,6 @@
 // The choice of how much history a folder keeps.
 import { count } from "../lib/format.js";
+import { titleOf } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 import { Dialog } from "./actions.js";
 import { Field, Sentence } from "./basic.js";
@@ -41,7 +42,12 @@ export function RetentionField({ value, onValue }) {
  * @param {{preview: Api.RetentionResult, save: () => unknown}} props
  */
 export function RetentionDialog({ preview, save }) {
-  return html`<${Dialog} title="Limit the history of ${preview.folder}?" submit="Limit history" danger action=${save}>
+  return html`<${Dialog}
+    title="Limit the history of ${titleOf(preview.folder)}?"
+    submit="Limit history"
+    danger
+    action=${save}
+  >
     <p>${explanations[preview.policy] ?? html`The rules are <code>${preview.policy}</code>.`}</p>
     <p>
       This deletes ${count(preview.pruned, "existing revision")}, and others as they age, on every machine.${" "}

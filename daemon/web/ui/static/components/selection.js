@@ -41,7 +41,7 @@ function FreePreview({ result }) {
       This removes ${count(result.files, "file")} (${bytes(result.bytes)}) and their history from this machine. They
       stay on ${holders}, and you can bring them back at any time.
     </p>
-    ${result.was_keeper && html`<p>This machine also stops storing the whole history of ${result.folder}.</p>`}
+    ${result.was_keeper && html`<p>This machine also stops storing the whole history of ${titleOf(result.folder)}.</p>`}
     ${
       hasTooFewCopies(result) &&
       html`<${Notice} tone="warn">

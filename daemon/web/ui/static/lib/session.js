@@ -18,11 +18,12 @@ export const inContainer = () => Boolean(site.value.files);
 export const onWindows = () => Boolean(session.value?.windows_profile);
 
 /**
- * proposedDirectory returns where on the machine to put a new directory.
+ * proposedDirectory returns where on the machine to put a directory. On Windows, Documents and the like may have moved.
  * @param {string} name
  */
 export function proposedDirectory(name) {
-  if (onWindows()) return `${session.value?.windows_profile}\\${name}`;
+  const known = new Map(Object.entries(session.value?.known_directories ?? {}));
+  if (onWindows()) return known.get(name.toLowerCase()) ?? `${session.value?.windows_profile}\\${name}`;
   return `${site.value.files ?? "~"}/${name}`;
 }
 
@@ -52,6 +53,15 @@ export const folderNamed = (name) => openableFolders().find((folder) => folder.n
  * @param {string} name
  */
 export const titleOf = (name) => folderNamed(name)?.title || name;
+
+/**
+ * titleOfNew is titleOf for a folder that has just been added, which session does not list until the next poll.
+ * @param {string} name
+ */
+export async function titleOfNew(name) {
+  const answer = await call("session", {}, AbortSignal.timeout(5000)).catch(() => null);
+  return answer?.folders.find((folder) => folder.name === name)?.title || titleOf(name);
+}
 
 /** everywhere says where a change takes effect. A person has devices, but no machines. */
 export const everywhere = () => (session.value?.person ? "on every device" : "on every machine");

@@ -184,6 +184,7 @@ export function RemoveDialog({ name, share, guests }) {
   // The daemon decides whether force is needed. It can be for a reader too, if its share is not running.
   const [refused, setRefused] = useState(false);
   async function remove() {
+    const title = titleOf(name); // The session may forget the title with the folder.
     try {
       await call("folder/rm", { name, force });
     } catch (thrown) {
@@ -194,7 +195,7 @@ export function RemoveDialog({ name, share, guests }) {
       }
       throw error;
     }
-    notify(`This machine no longer syncs ${titleOf(name)}`);
+    notify(`This machine no longer syncs ${title}`);
     navigate("#/");
   }
   return html`<${Dialog} title="Stop syncing ${titleOf(name)} on this machine?" submit="Remove" danger action=${remove}>

@@ -212,7 +212,7 @@ export function dataAtRisk({ files_at_risk, only_copies, history_at_risk }) {
 }
 
 /** @param {string} what @param {string[] | null} [folders] */
-const mayHave = (what, folders) => folders?.length && `It may have ${what} in ${folders.join(", ")}.`;
+const mayHave = (what, folders) => folders?.length && `It may have ${what} in ${folders.map(titleOf).join(", ")}.`;
 
 /**
  * risksOf lists the reasons for which leaving needs force.

@@ -36,7 +36,7 @@ function Usage({ folders, advice, held_back }) {
       <td>${label}</td>
       <td class="numeric">${bytes(size)}</td>
     </tr>`;
-  return html`<${Card} title="${used.name} takes ${bytes(total)} on this machine">
+  return html`<${Card} title="${titleOf(used.name)} takes ${bytes(total)} on this machine">
     <table>
       <tbody>
         ${row("Current files", used.local_bytes)} ${row("Their stored copy", used.stored_current_bytes)}
