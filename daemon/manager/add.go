@@ -89,7 +89,7 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	}
 	rules := rulesToMoveIn(found, dir)
 	res.Warnings = found.Warnings
-	suggestion := cmp.Or(directoryToSuggest(name, root), spelling.Title(name, r.Name)) // It is also the folder's title.
+	suggestion := suggestionFor(name, r.Name, root) // It is also the folder's title.
 	f, joined, err := s.findOrCreate(ctx, name, suggestion, dir.Own(), previous, r.DryRun)
 	if voters := cluster.MissingVotersOf(err); voters != nil && previous.IsZero() && s.seemsNew(name, set) {
 		p := mappings.Pending{ID: id.NewFolder(), Name: name, Root: root, Settings: set, Prefer: r.Prefer}

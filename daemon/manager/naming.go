@@ -55,6 +55,15 @@ func Title(f meta.Folder, root string) string {
 	return spelling.Title(f.Name, f.Directory(), spelling.Base(root))
 }
 
+// suggestionFor returns the directory that other machines are offered for a new folder, which is also the source of
+// its title. A name that the user has written, such as "Mum's Taxes", comes first, because nothing else records it.
+func suggestionFor(name, requested, root string) string {
+	if title := spelling.Title(name, requested); title != "" {
+		return title
+	}
+	return directoryToSuggest(name, root)
+}
+
 // directoryToSuggest returns the name of root if that is of use on other machines, and otherwise "". It is for a
 // folder "docs" at ~/Documents, but not for one at /srv/data.
 func directoryToSuggest(name, root string) string {
