@@ -178,6 +178,8 @@ func (pc windowsPC) crash() {
 	}
 }
 
+// signOutAndIn needs the tray to be closed. wineboot miscounts the answers of a later process once an earlier one has
+// exited without answering, which Windows allows, and then waits for ever.
 func (pc windowsPC) signOutAndIn() {
 	pc.t.Log("Signing out ends Lockstep cleanly, and signing in starts it")
 	pc.checkSyncs("before signing out")
