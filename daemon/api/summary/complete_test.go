@@ -65,3 +65,19 @@ func TestWhenAFullKeeperIsAProblem(t *testing.T) {
 		}
 	}
 }
+
+func TestPrivateFolderThatLacksContentIsAProblem(t *testing.T) {
+	t.Parallel()
+	for notice, isProblem := range map[*reason.Reason]bool{
+		reason.FolderProblem("sam", reason.KeepersIncomplete("sam", []string{"cloud"})): true,
+		reason.FolderProblem("sam", reason.KeepersFull([]string{"nas"})):                true,
+		reason.OwnFolderUnstored("sam"):                                                 true,
+		reason.OwnFolderAwaitsBackup("sam"):                                             false,
+	} {
+		st := api.Status{NoticeReasons: []*reason.Reason{notice}}
+		st.Cluster.HasQuorum = true
+		if got := Problems(st, time.Now()); (len(got) > 0) != isProblem {
+			t.Errorf("%v: the problems are %v", notice, got)
+		}
+	}
+}

@@ -345,7 +345,9 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 	}
 	out.addCount(reason.Corruption.Code(), "", st.Scrub.Problems)
 	for _, r := range st.NoticeReasons {
-		if r.Is(reason.HistoryFillsDisk) || r.Is(reason.HistoryCrowdsDisk) {
+		// A private folder is not among st.Folders, so only a notice tells that some of its content is not stored.
+		lacksContent := r.Is(reason.OwnFolderUnstored, reason.KeepersFull, reason.KeepersIncomplete)
+		if lacksContent || r.Is(reason.HistoryFillsDisk, reason.HistoryCrowdsDisk) {
 			out = append(out, r)
 		}
 	}
