@@ -13,7 +13,7 @@
 //
 // Any member may prune a revision while it is being read, and its content may be
 // stored on any member. A reader therefore acquires a [Lease] before it opens its
-// view. Local garbage collection waits for the lease. Peers call
-// [Leases.ReadsPruned] after marking and free nothing while pruned history is
-// being read.
+// view. After marking, local garbage collection calls [Leases.AwaitPrunedReads],
+// and peers call [Leases.ReadsPruned]. So nothing is freed while pruned history
+// is being read.
 package history

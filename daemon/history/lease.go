@@ -19,25 +19,29 @@ import (
 const leaseWait = 3 * time.Second
 
 // Leases tracks reads of history on this node and protects their content from garbage
-// collection. Local collections wait for all leases. Collections on peers, which may store the
-// content, ask through ReadsPruned. It is safe for concurrent use.
+// collection. A collection needs to care only about reads of pruned history, because it keeps all other content, or
+// evicts what a keeper can supply again. Local collections call AwaitPrunedReads. Collections on peers, which may store
+// the content, ask through ReadsPruned. It is safe for concurrent use.
 type Leases struct {
 	machine *meta.StateMachine
-	chunks  *chunks.Store
 	raft    *raftnode.Node
+	// chunks is set only by localLeases.
+	chunks *chunks.Store
 
 	mu     sync.Mutex // guards active
 	active map[*Lease]struct{}
 }
 
 // NewLeases returns an empty set of leases.
-func NewLeases(m *meta.StateMachine, c *chunks.Store, r *raftnode.Node) *Leases {
-	return &Leases{machine: m, chunks: c, raft: r, active: make(map[*Lease]struct{})}
+func NewLeases(m *meta.StateMachine, r *raftnode.Node) *Leases {
+	return &Leases{machine: m, raft: r, active: make(map[*Lease]struct{})}
 }
 
-// localLeases returns leases that hold up only this node's garbage collection. They serve histories that
-// peers know nothing about, so ReadsPruned must not be called.
-func localLeases(c *chunks.Store) *Leases { return NewLeases(nil, c, nil) }
+// localLeases returns leases that hold up every garbage collection of c. They serve histories that the
+// cluster knows nothing about, so ReadsPruned and AwaitPrunedReads must not be called.
+func localLeases(c *chunks.Store) *Leases {
+	return &Leases{chunks: c, active: make(map[*Lease]struct{})}
+}
 
 // A Lease covers one cat, restore or bisect step.
 type Lease struct {
@@ -54,9 +58,12 @@ type readScope struct{ peers.Read }
 // reads, and eventually call Release.
 func (ls *Leases) Acquire() *Lease {
 	lease := &Lease{declared: make(chan struct{}), done: make(chan struct{})}
-	release := ls.chunks.Lease()
+	releaseChunks := func() {}
+	if ls.chunks != nil {
+		releaseChunks = ls.chunks.Lease()
+	}
 	lease.release = func() {
-		release()
+		releaseChunks()
 		ls.mu.Lock()
 		defer ls.mu.Unlock()
 		delete(ls.active, lease)
@@ -97,10 +104,48 @@ func (x readScope) pruned(v *meta.View) (bool, error) {
 // ReadsPruned reports a read in progress whose history has been pruned, if there is one. It
 // first waits for the Raft log to be applied up to index, so later reads cannot start on
 // revisions pruned by then. If that times out, it reports any read in progress as Unsure.
-func (ls *Leases) ReadsPruned(ctx context.Context, index uint64) (_ peers.Read, _ bool, err error) {
+func (ls *Leases) ReadsPruned(ctx context.Context, index uint64) (peers.Read, bool, error) {
 	wait, cancel := context.WithTimeout(ctx, leaseWait)
 	defer cancel()
 	behind := ls.raft.WaitApplied(wait, index) != nil
+	reads, err := ls.reads(ctx)
+	if err != nil {
+		return peers.Read{}, false, err
+	}
+	for _, read := range reads {
+		mayBePruned := read.isPruned || behind
+		if mayBePruned && !read.lease.waitReleased(wait) {
+			read.Unsure = !read.isPruned
+			return read.Read, true, nil
+		}
+	}
+	return peers.Read{}, false, nil
+}
+
+// AwaitPrunedReads waits for the end of the reads in progress whose history has been pruned. It fails if ctx is done
+// first. Other reads can last for hours, as a paused download does, and must not keep a full disk from being freed.
+func (ls *Leases) AwaitPrunedReads(ctx context.Context) error {
+	reads, err := ls.reads(ctx)
+	if err != nil {
+		return err
+	}
+	for _, read := range reads {
+		if read.isPruned && !read.lease.waitReleased(ctx) {
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+// leasedRead is one scope of a lease.
+type leasedRead struct {
+	peers.Read
+	lease    *Lease
+	isPruned bool
+}
+
+// reads returns the reads that are in progress.
+func (ls *Leases) reads(ctx context.Context) (reads []leasedRead, err error) {
 	ls.mu.Lock()
 	all := slices.Collect(maps.Keys(ls.active))
 	ls.mu.Unlock()
@@ -112,21 +157,17 @@ func (ls *Leases) ReadsPruned(ctx context.Context, index uint64) (_ peers.Read, 
 			continue
 		case <-lease.declared: // does not depend on a client, so this wait is short
 		case <-ctx.Done():
-			return peers.Read{}, false, context.Cause(ctx)
+			return nil, context.Cause(ctx)
 		}
-		for _, x := range lease.scopes {
-			pruned, err := x.pruned(v)
+		for _, scope := range lease.scopes {
+			isPruned, err := scope.pruned(v)
 			if err != nil {
-				return x.Read, false, err
+				return nil, err
 			}
-			mayBePruned := pruned || behind
-			if mayBePruned && !lease.waitReleased(wait) {
-				x.Unsure = !pruned
-				return x.Read, true, nil
-			}
+			reads = append(reads, leasedRead{Read: scope.Read, lease: lease, isPruned: isPruned})
 		}
 	}
-	return peers.Read{}, false, nil
+	return reads, nil
 }
 
 // waitReleased waits until the lease is released or ctx is done, and reports whether it was

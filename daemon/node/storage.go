@@ -40,7 +40,7 @@ func newStorageLayer(
 	if err != nil {
 		return nil, err
 	}
-	l.leases = history.NewLeases(stores.machine, stores.chunks, consensus.raft)
+	l.leases = history.NewLeases(stores.machine, consensus.raft)
 	marker := gc.NewMarker(gc.MarkerOptions{
 		ClusterID: env.cfg.Cluster, Home: env.home, Machine: stores.machine, Local: stores.local,
 		Checkpoints: stores.checkpoints, WaitReady: folders.registry.WaitReady, Fatal: env.fatal, Log: env.log,
@@ -74,6 +74,7 @@ func newStorageLayer(
 		Folders: folders.registry, Marker: marker, Pruner: l.pruner, Repairer: l.repairer,
 		Connect: consensus.newPuller().Connect, Log: env.log, CacheSize: env.settings.CacheSize,
 		Checkpoints: stores.checkpoints, ReadCache: l.readCache, Hurry: folders.keepers.Hurry,
+		AwaitPrunedReads: l.leases.AwaitPrunedReads,
 	})
 	l.purger = purge.New(purge.Options{
 		Machine: stores.machine, Local: stores.local, Members: network.members, Quorum: consensus.quorum,

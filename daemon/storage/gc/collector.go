@@ -57,6 +57,8 @@ type Options struct {
 	Log         *slog.Logger
 	// Hurry is keeper.Service.Hurry.
 	Hurry func(id.Folder) bool
+	// AwaitPrunedReads is history.Leases.AwaitPrunedReads.
+	AwaitPrunedReads func(context.Context) error
 	// CacheSize limits the bytes that are stored for folders of which this node is not a keeper.
 	CacheSize int64
 	// Household, if set, reports whether the node works at level.Household or above.
@@ -85,6 +87,7 @@ type Collector struct {
 	cache       cache
 	undo        undoCopies
 	hurry       func(id.Folder) bool
+	awaitReads  func(context.Context) error
 	room        roomMaker
 	// running makes requests, erasures and evictions wait for each other instead of failing.
 	running *semaphore.Weighted
@@ -112,6 +115,7 @@ func New(o Options) *Collector {
 		running:     semaphore.NewWeighted(1),
 		cache:       cache{size: o.CacheSize},
 		hurry:       o.Hurry,
+		awaitReads:  o.AwaitPrunedReads,
 		room:        roomMaker{requests: make(chan chan bool), stopped: make(chan struct{})},
 		undo: undoCopies{
 			self: o.Members.Self(), machine: o.Machine, local: o.Local, chunks: o.Chunks, folders: o.Folders,
@@ -270,7 +274,11 @@ func (c *Collector) collectExcept(ctx context.Context, r api.GCRequest, exempt l
 		if err != nil || r.DryRun {
 			return err
 		}
-		leaseErr = c.checkPeerLeases(ctx) // Ask after marking, so that the answers cover every prune that the mark saw.
+		// Ask after marking, so that the answers cover every prune that the mark saw.
+		if err := c.awaitReads(ctx); err != nil {
+			return err
+		}
+		leaseErr = c.checkPeerLeases(ctx)
 		return leaseErr
 	}
 	stats, err = c.chunks.Collect(ctx, options)

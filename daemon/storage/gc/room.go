@@ -12,7 +12,7 @@ import (
 
 const (
 	// maxRoomWait limits how long an upload waits for a keeper that confirms nothing, as while it stores one huge file.
-	// It also limits the wait for an eviction, which a stalled download can hold up.
+	// It also limits the wait for an eviction.
 	maxRoomWait = 10 * time.Minute
 	// keeperGrace is how long an upload waits for a keeper that is not working. A backup is not open just after a start, and
 	// may be about to try again after a failure.
