@@ -1,38 +1,105 @@
 package node
 
 import (
+	"io"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// After a recovery, the server has no content, and the backup has no watermark yet.
-func TestFilesAreNotLostWhileTheirOnlyCopyIsUnconfirmed(t *testing.T) {
-	f := newAppFixture(t)
+// onlyCopyFixture is a server that leaves Samira's own folder to the backup "cloud", which is on a disk.
+type onlyCopyFixture struct {
+	*appFixture
+	disk   string
+	folder id.Folder
+}
+
+func newOnlyCopyFixture(t *testing.T) onlyCopyFixture {
+	f := onlyCopyFixture{appFixture: newAppFixture(t), disk: t.TempDir()}
 	f.addApp("samira", "laptop")
-	disk := t.TempDir()
-	backup := api.BackupAddRequest{Name: "cloud", URL: disk, StaysAttached: true, OnlyCopy: new(true)}
-	_, err := api.OpBackupAdd.Call(f.ctx, f.n.api(), backup)
-	f.must(err)
-	photoFixture{f.hostFixture}.change("samira", saveOf("diary", "dear diary"), "dear diary")
-	stat := api.DriveStatRequest{DriveTree: api.DriveTree{Folder: "samira"}, Path: "diary"}
-	file, err := f.n.trees.Stat(f.ctx, stat)
-	f.must(err)
+	f.addBackup(api.BackupAddRequest{URL: f.disk, StaysAttached: true, OnlyCopy: new(true)})
 	folder, err := f.n.registry.ByName("samira")
 	f.must(err)
-	waitUntil(t, "the file to be evicted", func() bool {
+	f.folder = folder.ID
+	return f
+}
+
+func (f onlyCopyFixture) addBackup(request api.BackupAddRequest) {
+	request.Name = "cloud"
+	_, err := api.OpBackupAdd.Call(f.ctx, f.n.api(), request)
+	f.must(err)
+}
+
+func (f onlyCopyFixture) save(path, content string) {
+	photoFixture{f.hostFixture}.change("samira", saveOf(path, content), content)
+}
+
+func (f onlyCopyFixture) stat(path string) (api.DriveEntry, error) {
+	return f.n.trees.Stat(f.ctx, api.DriveStatRequest{DriveTree: api.DriveTree{Folder: "samira"}, Path: api.RawPath(path)})
+}
+
+func (f onlyCopyFixture) isStored(path string) bool {
+	file, err := f.stat(path)
+	f.must(err)
+	return f.n.chunks.For(f.folder).SeemsStored(f.ctx, chunks.File{Size: file.Size, Content: file.Hash})
+}
+
+func (f onlyCopyFixture) awaitEviction(path string) {
+	waitUntil(f.t, path+" to be evicted", func() bool {
 		_, err := api.OpGC.Call(f.ctx, f.n.api(), api.GCRequest{Now: true})
-		return err == nil && !f.n.chunks.For(folder.ID).SeemsStored(f.ctx, chunks.File{Size: file.Size, Content: file.Hash})
+		return err == nil && !f.isStored(path)
 	})
+}
+
+func (f onlyCopyFixture) isLeftToBackup() bool {
+	v := f.n.machine.View()
+	defer v.Close()
+	copies, err := v.Keepers(f.folder).Replication()
+	f.must(err)
+	return !copies.SoleBackup.IsZero()
+}
+
+// A browser that has paused a download must not keep the server from making room for uploads.
+func TestStalledDownloadDoesNotBlockEviction(t *testing.T) {
+	f := newOnlyCopyFixture(t)
+	f.save("diary", "dear diary")
+	var content strings.Builder
+	request := api.CatRequest{Target: api.Target{Folder: "samira", Rel: "diary"}, Rev: api.Rev{Kind: api.RevHead}}
+	f.must(api.OpCat.Call(f.ctx, f.n.api(), request, func(api.CatInfo) io.Writer {
+		f.awaitEviction("diary")
+		return &content
+	}))
+	if content.String() != "dear diary" {
+		t.Errorf("downloaded %q", content.String())
+	}
+}
+
+func TestOnlyCopyCanBeTurnedOffWhileTheBackupIsAway(t *testing.T) {
+	f := newOnlyCopyFixture(t)
+	waitUntil(t, "the folder to be left to the backup", f.isLeftToBackup)
+	f.restart(func(string) { f.must(os.Rename(f.disk, f.disk+"-away")) })
+	f.addBackup(api.BackupAddRequest{OnlyCopy: new(false)})
+	if f.isLeftToBackup() {
+		t.Error("the folder is still left to the backup")
+	}
+}
+
+// After a recovery, the server has no content, and the backup has no watermark yet.
+func TestFilesAreNotLostWhileTheirOnlyCopyIsUnconfirmed(t *testing.T) {
+	f := newOnlyCopyFixture(t)
+	f.save("diary", "dear diary")
+	f.awaitEviction("diary")
 
 	// An absent disk keeps the watermark from advancing again.
-	f.restart(func(string) { f.must(os.Rename(disk, disk+"-away")) })
-	void := command.KeeperCmd{Op: command.KeeperVoid, Folder: folder.ID, Keeper: command.Keeper{ID: f.n.backups.States()[0].ID}}
-	_, err = f.n.proposer.Do(f.ctx, void)
+	f.restart(func(string) { f.must(os.Rename(f.disk, f.disk+"-away")) })
+	void := command.KeeperCmd{Op: command.KeeperVoid, Folder: f.folder, Keeper: command.Keeper{ID: f.n.backups.States()[0].ID}}
+	_, err := f.n.proposer.Do(f.ctx, void)
 	f.must(err)
 
 	risk, err := f.n.keepers.HandOver(f.ctx, f.n.members.Self())
@@ -47,7 +114,7 @@ func TestFilesAreNotLostWhileTheirOnlyCopyIsUnconfirmed(t *testing.T) {
 	if restored.Removed > 0 || !restored.Incomplete {
 		t.Errorf("the result is %+v, want it to be incomplete and to remove nothing", restored)
 	}
-	if _, err := f.n.trees.Stat(f.ctx, stat); err != nil {
+	if _, err := f.stat("diary"); err != nil {
 		t.Errorf("the file is gone: %v", err)
 	}
 }

@@ -92,7 +92,7 @@ func (s *Service) BackupAdd(ctx context.Context, req api.BackupAddRequest) (api.
 
 // changeOnlyCopy changes that choice for an existing backup, and keeps its location and credentials.
 func (s *Service) changeOnlyCopy(ctx context.Context, req api.BackupAddRequest) (res api.BackupAddResult, err error) {
-	err = s.administer(ctx, func(_, run context.Context) error {
+	err = s.administer(ctx, func(ctx, run context.Context) error {
 		old := s.find(func(r *backup) bool { return r.Name == req.Name })
 		if old == nil {
 			return reason.Errorf(reason.UnknownBackup(), "this machine has no backup %q", req.Name)
@@ -102,9 +102,44 @@ func (s *Service) changeOnlyCopy(ctx context.Context, req api.BackupAddRequest) 
 			return err
 		}
 		res = api.BackupAddResult{Name: c.Name, URL: c.URL, Action: "updated", Removable: c.removable(), OnlyCopy: c.OnlyCopy}
-		return s.replace(run, old, c)
+		if err := s.replace(run, old, c); err != nil || c.OnlyCopy {
+			return err
+		}
+		return s.endOnlyCopy(ctx, old)
 	})
 	return res, err
+}
+
+// endOnlyCopy records that r is no folder's sole backup. The backup's keeper does so too, but it does not run while
+// the backup is full or unreachable, which is when people want their own copy back.
+func (s *Service) endOnlyCopy(ctx context.Context, r *backup) error {
+	all, err := view(s.opts.Machine, foldersOf)
+	if err != nil {
+		return err
+	}
+	for _, f := range all {
+		record := f.Keeper(r.ID)
+		if !record.Sole || !r.owns(record) {
+			continue
+		}
+		record.Sole = false
+		if _, err := s.opts.Proposer.Do(ctx, command.KeeperCmd{Op: command.KeeperOffer, Folder: f.ID, Keeper: record}); err != nil {
+			return fmt.Errorf("take %s back from backup %s: %w", f.Name, r.Name, err)
+		}
+	}
+	return nil
+}
+
+// inheritOnlyCopy turns c.OnlyCopy on if the backup had the only copy under its former writer. The server that replaces
+// a dead one would otherwise start to download everything.
+func (s *Service) inheritOnlyCopy(c *Config) error {
+	all, err := view(s.opts.Machine, foldersOf)
+	if err != nil {
+		return err
+	}
+	wasSole := slices.ContainsFunc(all, func(f folder) bool { return f.Keeper(c.ID).Sole })
+	c.OnlyCopy = wasSole && !c.removable() && s.opts.Members.IsServer(s.self)
+	return nil
 }
 
 // HasOnlyCopy reports whether this node makes a backup with api.BackupAddRequest.OnlyCopy.
@@ -161,10 +196,15 @@ func (s *Service) add(
 		if err := s.chooseOnlyCopy(&c, req.OnlyCopy, old); err != nil {
 			return err
 		}
-		res.OnlyCopy = c.OnlyCopy
 		if res.Action, err = s.connect(ctx, &c, old, rescued); err != nil {
 			return connectError(c, err)
 		}
+		if old == nil && req.OnlyCopy == nil {
+			if err := s.inheritOnlyCopy(&c); err != nil {
+				return err
+			}
+		}
+		res.OnlyCopy = c.OnlyCopy
 		res.Versioned = repository.Versioned(ctx, s.backupOptions(c))
 		res.SameDisk = c.isDirectory() && s.sharesDisk(c.URL)
 		if res.Action == "created" {

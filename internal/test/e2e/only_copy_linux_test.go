@@ -215,6 +215,33 @@ func (l *library) request(ctx context.Context, method string, number int, body [
 	return status, content, err
 }
 
+// The server that takes a backup over may be no larger, so it must not start to download everything.
+func TestOnlyCopyMovesWithTheBackup(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 2, withoutProxies)
+	old, fresh := linkOwner{t, ctx, c.Nodes[0]}, linkOwner{t, ctx, c.Nodes[1]}
+	old.output("machine set a server=true")
+	old.output("person add sam")
+	add := "--json backup add cloud --stays-attached " + t.TempDir()
+	key := decode[api.BackupAddResult](t, old.output(add+" --only-copy")).Key
+	must(t, harness.Until(ctx, "the folder to be left to the backup", func() error {
+		folders := decode[api.Status](t, fresh.output("status --json")).PrivateFolders
+		if len(folders) == 0 || folders[0].SoleBackup == "" {
+			return fmt.Errorf("the folders are %+v", folders)
+		}
+		return nil
+	}))
+
+	keyFile := filepath.Join(t.TempDir(), "key")
+	must(t, os.WriteFile(keyFile, []byte(key), 0o600))
+	fresh.output("machine set b server=true")
+	if !decode[api.BackupAddResult](t, fresh.output(add+" --key-file "+keyFile)).OnlyCopy {
+		t.Error("the choice was lost")
+	}
+}
+
 // A recovery that is killed, even with a start of the daemon in between, downloads only the rest.
 func TestRecoveryContinues(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
