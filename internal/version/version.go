@@ -2,4 +2,4 @@
 package version
 
 // Version is the release number of this build. packaging/build sets it at link time.
-var Version = "0.4.1"
+var Version = "0.5.0"
