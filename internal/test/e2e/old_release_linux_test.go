@@ -17,7 +17,7 @@ import (
 )
 
 // oldLevels has the highest level of each earlier release.
-var oldLevels = map[string]level.Level{"0.3.1": level.Floor, "0.4.0": level.Desktop}
+var oldLevels = map[string]level.Level{"0.3.1": level.Floor, "0.4.0": level.Desktop, "0.4.1": level.Witness}
 
 // releaseTest runs a real earlier release together with this build. `.ci/soak upgrade` builds each such release, and
 // runs the tests whose names start with TestOldRelease.
