@@ -2,6 +2,7 @@ package node
 
 import (
 	"io"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -68,23 +69,34 @@ func (f onlyCopyFixture) isLeftToBackup() bool {
 // A browser that has paused a download must not keep the server from making room for uploads.
 func TestStalledDownloadDoesNotBlockEviction(t *testing.T) {
 	f := newOnlyCopyFixture(t)
-	f.save("diary", "dear diary")
+	film := make([]byte, 8<<20) // more than is read ahead
+	rand.NewChaCha8([32]byte{}).Read(film)
+	f.save("film", string(film))
 	var content strings.Builder
-	request := api.CatRequest{Target: api.Target{Folder: "samira", Rel: "diary"}, Rev: api.Rev{Kind: api.RevHead}}
+	request := api.CatRequest{Target: api.Target{Folder: "samira", Rel: "film"}, Rev: api.Rev{Kind: api.RevHead}}
 	f.must(api.OpCat.Call(f.ctx, f.n.api(), request, func(api.CatInfo) io.Writer {
-		f.awaitEviction("diary")
+		f.awaitEviction("film")
 		return &content
 	}))
-	if content.String() != "dear diary" {
-		t.Errorf("downloaded %q", content.String())
+	if content.String() != string(film) {
+		t.Errorf("downloaded %d wrong bytes", content.Len())
 	}
 }
 
-func TestOnlyCopyCanBeTurnedOffWhileTheBackupIsAway(t *testing.T) {
+func TestOnlyCopyEndsOnlyWhileTheBackupCanBeRead(t *testing.T) {
 	f := newOnlyCopyFixture(t)
 	waitUntil(t, "the folder to be left to the backup", f.isLeftToBackup)
+	turnOff := api.BackupAddRequest{Name: "cloud", OnlyCopy: new(false)}
+
 	f.restart(func(string) { f.must(os.Rename(f.disk, f.disk+"-away")) })
-	f.addBackup(api.BackupAddRequest{OnlyCopy: new(false)})
+	_, err := api.OpBackupAdd.Call(f.ctx, f.n.api(), turnOff)
+	if err == nil || !f.isLeftToBackup() || !f.n.backups.HasOnlyCopy() {
+		t.Errorf("it was turned off while the backup was away: %v", err)
+	}
+	t.Log(err)
+
+	f.restart(func(string) { f.must(os.Rename(f.disk+"-away", f.disk)) })
+	f.addBackup(turnOff)
 	if f.isLeftToBackup() {
 		t.Error("the folder is still left to the backup")
 	}

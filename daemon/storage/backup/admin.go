@@ -101,6 +101,11 @@ func (s *Service) changeOnlyCopy(ctx context.Context, req api.BackupAddRequest) 
 		if err := s.chooseOnlyCopy(&c, req.OnlyCopy, old); err != nil {
 			return err
 		}
+		if old.OnlyCopy && !c.OnlyCopy {
+			if err := old.checkReadable(ctx); err != nil {
+				return reason.Errorf(reason.New(codeOf(err)), "this server cannot take its files back from backup %s: %w", c.Name, err)
+			}
+		}
 		res = api.BackupAddResult{Name: c.Name, URL: c.URL, Action: "updated", Removable: c.removable(), OnlyCopy: c.OnlyCopy}
 		if err := s.replace(run, old, c); err != nil || c.OnlyCopy {
 			return err
@@ -110,8 +115,20 @@ func (s *Service) changeOnlyCopy(ctx context.Context, req api.BackupAddRequest) 
 	return res, err
 }
 
+// checkReadable fails unless the backup is open, and works or is merely full. While a sole backup is away, that role is
+// what keeps its files from being taken for lost, so the role must not end then.
+func (r *backup) checkReadable(ctx context.Context) error {
+	r.awaitOpen(ctx)
+	return r.use(ctx, func(context.Context, *session) error {
+		if _, failure := r.state(); !errors.Is(failure, backend.ErrFull) {
+			return failure
+		}
+		return nil
+	})
+}
+
 // endOnlyCopy records that r is no folder's sole backup. The backup's keeper does so too, but it does not run while
-// the backup is full or unreachable, which is when people want their own copy back.
+// the backup is full, which is when people want their own copy back.
 func (s *Service) endOnlyCopy(ctx context.Context, r *backup) error {
 	all, err := view(s.opts.Machine, foldersOf)
 	if err != nil {
