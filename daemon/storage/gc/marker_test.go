@@ -211,6 +211,7 @@ func TestCollectRequiresCompleteHistory(t *testing.T) {
 			}
 			collector := New(Options{
 				Local: fx.Local, Chunks: fx.Chunks, Members: fx.Members, Marker: marker, Checkpoints: marker.checkpoints, Log: discard,
+				AwaitPrunedReads: func(context.Context) error { return nil },
 			})
 			_, _, err := collector.collect(t.Context(), api.GCRequest{})
 			if c.wantErr == "" && err != nil || c.wantErr != "" && (err == nil || !strings.Contains(api.ErrorText(err), c.wantErr)) {
