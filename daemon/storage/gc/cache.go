@@ -50,6 +50,8 @@ func (c *cache) add(bytes int64) {
 // cacheState describes the folders of which this node is not a keeper.
 type cacheState struct {
 	used int64
+	// written counts the bytes that were stored for them in this run. Evictions do not reduce it.
+	written int64
 	// evictable lists the folders of which enough keepers hold some revisions. watermarks is the sum of the
 	// revisions up to which they do. It only serves to notice that the keepers have advanced.
 	evictable  []id.Folder
@@ -93,6 +95,7 @@ func (c *Collector) measureCache() (s cacheState, err error) {
 			others, err := sources()
 			writes = err != nil || slices.Contains(others, f.ID) // In doubt, look for content to evict.
 		}
+		s.written += space.Written
 		cache.used += space.Written - cache.written[f.ID]
 		resigned := cache.kept[f.ID]
 		released := cache.held[f.ID] && !held[f.ID]
@@ -253,14 +256,33 @@ func (c *Collector) evict(ctx context.Context, r api.GCRequest, asked bool) (chu
 	}
 	stats, lost, err := c.collectExcept(ctx, r, exempt)
 	if err == nil && !r.DryRun {
-		c.cache.mu.Lock()
-		defer c.cache.mu.Unlock()
-		if s.behind { // What the keepers lack is still cached, so subtract only what was freed.
-			s.used = min(s.used, max(0, stats.Freed))
-		}
-		c.cache.used = max(kept, c.cache.used-s.used)
+		c.noteEviction(s, stats.Freed, kept)
 	}
 	return stats, lost, err
+}
+
+// noteEviction reduces the estimate of the cache after an eviction that began in the state before. kept is the size of
+// the undo copies.
+func (c *Collector) noteEviction(before cacheState, freed, kept int64) {
+	gone := before.used
+	if before.behind || c.hasSavesSince(before) { // What the keepers lack is still cached, so subtract only what was freed.
+		gone = min(gone, max(0, freed))
+	}
+	c.cache.mu.Lock()
+	defer c.cache.mu.Unlock()
+	c.cache.used = max(kept, c.cache.used-gone)
+}
+
+// hasSavesSince reports whether a save may have been queued since a state in which the keepers had everything. An upload
+// counts as cache while it is being stored, which is before it makes the keepers fall behind. If the estimate forgot
+// it, later uploads would be refused although it could give way to them.
+func (c *Collector) hasSavesSince(before cacheState) bool {
+	// Look at the queue first, because a save leaves it only once it is in history.
+	if lanes, err := c.local.Lanes(); err != nil || len(lanes) > 0 {
+		return true
+	}
+	now, err := c.measureCache()
+	return err != nil || now.behind || now.watermarks != before.watermarks
 }
 
 // Free evicts the selected versions if any other keeper holds them, however few copies that leaves.

@@ -32,6 +32,29 @@ func TestCacheIncludesUploadsOfAnEndedShare(t *testing.T) {
 	wantAllPacksInCache(t, fx)
 }
 
+func TestEvictionRemembersAnUploadThatWasBeingStored(t *testing.T) {
+	t.Parallel()
+	fx := historytest.New(t)
+	save := fx.AddGuest("bob")
+	save.Changes = []entry.Change{historytest.Put("film", fx.OpenChunks()("stored, but not committed yet"))}
+	checkpoints, err := checkpoint.Open(checkpoint.Options{Home: fx.Home})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := New(Options{Machine: fx.Machine, Local: fx.Local, Chunks: fx.Chunks, Members: fx.Members, Folders: fx.Folders, Checkpoints: checkpoints})
+	c.cache.add(minEviction)
+	before, err := c.measureCache()
+	if err != nil || before.behind {
+		t.Fatalf("the state is %+v: %v", before, err)
+	}
+
+	fx.DoInCluster(save)
+	c.noteEviction(before, 0, 0)
+	if cached := c.Cached(); cached < before.used {
+		t.Errorf("nothing was freed, but only %d of %d bytes still count as cache", cached, before.used)
+	}
+}
+
 func wantAllPacksInCache(t *testing.T, fx *historytest.Fixture) {
 	t.Helper()
 	must := func(err error) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 const (
@@ -26,8 +25,17 @@ type roomMaker struct {
 	// requests takes a channel for the answer of MakeRoom.
 	requests chan chan bool
 	stopped  chan struct{}
-	// evictedAt is cacheState.watermarks as of the loop's last eviction. Another one is pointless until that changes.
-	evictedAt id.Revision
+	// lastEvicted is the state before the loop's last eviction.
+	lastEvicted cacheState
+}
+
+// mayFreeMore reports whether another eviction is worth its scan of all history. The keepers need not have advanced:
+// a save that fails, or that repeats what a file has already, stores content without a new revision.
+func (r *roomMaker) mayFreeMore(s cacheState) bool {
+	if s.watermarks != r.lastEvicted.watermarks {
+		return true
+	}
+	return !s.behind && s.written >= r.lastEvicted.written+minEviction
 }
 
 // Cached implements spool.Cache. The result is that of the last measurement.
@@ -89,12 +97,12 @@ func (c *Collector) confirmAndEvict(ctx context.Context) (freed bool, err error)
 		if err != nil || s.used < minEviction {
 			return false, err
 		}
-		if s.watermarks != c.room.evictedAt {
+		if c.room.mayFreeMore(s) {
 			freed, err := c.evictNow(ctx)
 			if err != nil {
 				return false, err
 			}
-			c.room.evictedAt = s.watermarks
+			c.room.lastEvicted = s
 			if freed {
 				return true, nil
 			}
