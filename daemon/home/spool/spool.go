@@ -15,8 +15,13 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// measureBytes is how much is written to a File between two measurements of its disk.
-const measureBytes = 1 << 20
+const (
+	// measureBytes is how much is written to a File between two measurements of its disk.
+	measureBytes = 1 << 20
+	// A sender's unfinished uploads may take maxLead times the room that they leave to everyone else. Without a limit,
+	// one sender could fill the disk with uploads that it never finishes, and no eviction would help.
+	maxLead = 4
+)
 
 // ErrNoSpace means that there is no room for an upload at present.
 var ErrNoSpace = errors.New("the machine has too little free disk space for this save")
@@ -156,7 +161,13 @@ type File struct {
 	dir  Dir
 	file *os.File
 	size int64
+	// unfinished is the argument of CountWith, or nil.
+	unfinished func() int64
 }
+
+// CountWith makes Write leave room for other senders. unfinished returns the bytes that all uploads of this file's
+// sender have on the disk.
+func (f *File) CountWith(unfinished func() int64) { f.unfinished = unfinished }
 
 // Name returns the file's path.
 func (f *File) Name() string { return f.file.Name() }
@@ -168,11 +179,15 @@ func (f *File) Size() int64 { return f.size }
 func (f *File) Content() *io.SectionReader { return io.NewSectionReader(f.file, 0, f.size) }
 
 // Write appends data. It returns ErrNoSpace once the disk could not take the whole file a second time, as
-// storing it does. It may wait for the directory's Cache.
+// storing it does, or as CountWith says. It may wait for the directory's Cache.
 func (f *File) Write(data []byte) (int, error) {
 	after := f.size + int64(len(data))
-	if after/measureBytes > f.size/measureBytes {
-		if err := f.dir.awaitRoom(after, func(room int64) int64 { return room }); err != nil {
+	if f.size == 0 || after/measureBytes > f.size/measureBytes {
+		needed := after
+		if f.unfinished != nil {
+			needed = max(needed, f.unfinished()/maxLead)
+		}
+		if err := f.dir.awaitRoom(needed, func(room int64) int64 { return room }); err != nil {
 			return 0, err
 		}
 	}

@@ -118,7 +118,7 @@ func (c Chunked) Append(chunk Chunk, body io.Reader, quota func() (Quota, error)
 			}
 		}
 		end := sizeOf(kept) + chunk.Size
-		if err := c.write(sizeOf(kept), end, body, func() error { return c.reserve(u, end, quota) }); err != nil {
+		if err := c.write(u, sizeOf(kept), end, body, func() error { return c.reserve(u, end, quota) }); err != nil {
 			return errors.Join(err, c.keep(u, kept))
 		}
 		return c.keep(u, slices.Concat(kept, []Chunk{chunk}))
@@ -222,8 +222,8 @@ func (c Chunked) reserve(u *upload, size int64, currentQuota func() (Quota, erro
 }
 
 // write fills the upload's data from offset to end, for as long as checkRights agrees.
-func (c Chunked) write(offset, end int64, body io.Reader, checkRights func() error) error {
-	data, err := c.store.dir.Resume(c.id, offset)
+func (c Chunked) write(u *upload, offset, end int64, body io.Reader, checkRights func() error) error {
+	data, err := c.store.openForWriting(u, offset)
 	if err != nil {
 		return err
 	}

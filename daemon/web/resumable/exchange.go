@@ -93,7 +93,7 @@ func (x *exchange) WriteChunk(_ context.Context, offset int64, body io.Reader) (
 
 // receive appends body to the upload's data, for as long as the client has the right to.
 func (x *exchange) receive(r record, body io.Reader) (written int64, _ error) {
-	data, err := x.store.dir.Resume(x.upload.id, r.Offset)
+	data, err := x.store.openForWriting(x.upload, r.Offset)
 	if err != nil {
 		return 0, err
 	}

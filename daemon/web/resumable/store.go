@@ -278,6 +278,28 @@ func (s *Store) arrived(u *upload) int64 {
 	return info.Size()
 }
 
+// openForWriting returns the first size bytes of an upload's data, which the caller must close.
+func (s *Store) openForWriting(u *upload, size int64) (*spool.File, error) {
+	data, err := s.dir.Resume(u.id, size)
+	if err != nil {
+		return nil, err
+	}
+	data.CountWith(func() int64 { return s.arrivedFromOwnerOf(u) })
+	return data, nil
+}
+
+// arrivedFromOwnerOf returns the size of the data of all unfinished uploads that have the same owner as u.
+func (s *Store) arrivedFromOwnerOf(u *upload) (bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, other := range s.uploads {
+		if other.record.Owner == u.record.Owner && !other.record.Saved {
+			bytes += s.arrived(other)
+		}
+	}
+	return bytes
+}
+
 // acquire returns an upload of owner, or nil. It does not expire until the caller has called release.
 func (s *Store) acquire(owner, uploadID string) *upload {
 	s.mu.Lock()

@@ -92,6 +92,57 @@ func TestLibraryInBucket(t *testing.T) {
 	l.checkReads(l.saved)
 }
 
+// One person can neither park data on the server's disk, nor store it without a revision, until nobody else has room.
+func TestLibraryKeepsRoomForOthers(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	requireRoot(t)
+	t.Parallel()
+	l := &library{t: t, ctx: testContext(t, 3*time.Minute), address: freeAddress(t)}
+	l.newServer()
+	must(t, l.server.Init(l.ctx, "init"))
+	l.serve()
+	l.run("backup add cloud --only-copy --stays-attached " + t.TempDir())
+	l.run("person add sam")
+	l.run("person add kim")
+	sam := decode[api.Pairing](t, l.run("device add phone --person sam --app --json"))
+	kim := decode[api.Pairing](t, l.run("device add phone --person kim --app --json"))
+
+	// The disk has room for only one such file at a time, so each upload evicts the one before.
+	large := randomBytes(1, libraryDisk/5)
+	for attempt := range 4 {
+		if status := l.send(sam, http.MethodPut, "/dav/large", large); status >= http.StatusBadRequest {
+			t.Errorf("upload %d of the same file: status %d", attempt, status)
+		}
+		l.run("wait sam --copies 1")
+	}
+
+	for i := range 40 {
+		upload := fmt.Sprintf("/remote.php/dav/uploads/%s/%d", sam.User, i)
+		l.send(sam, "MKCOL", upload, nil)
+		for size := len(large); size > 1<<10; size /= 4 {
+			if l.send(sam, http.MethodPut, upload+"/1", large[:size]) == http.StatusCreated {
+				break
+			}
+		}
+	}
+	if status := l.send(kim, http.MethodPut, "/dav/video", video(0)); status != http.StatusCreated {
+		t.Errorf("an upload beside another person's unfinished ones: status %d", status)
+	}
+}
+
+// send makes one request, and returns its status. A refusal that cuts the request off counts as 507.
+func (l *library) send(app api.Pairing, method, path string, body []byte) int {
+	request, err := http.NewRequestWithContext(l.ctx, method, "http://"+l.address+path, bytes.NewReader(body))
+	must(l.t, err)
+	request.SetBasicAuth(app.User, app.Password)
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return http.StatusInsufficientStorage
+	}
+	defer response.Body.Close()
+	return response.StatusCode
+}
+
 func video(number int) []byte {
 	content := make([]byte, videoBytes)
 	rand.NewChaCha8([32]byte{byte(number), byte(number >> 8)}).Read(content)
@@ -100,7 +151,12 @@ func video(number int) []byte {
 
 // newServer replaces the server with a machine that has an empty, small disk.
 func (l *library) newServer() {
-	withKeys := func(o *harness.Options) { o.Env, o.Direct = l.s3.Env(), true }
+	withKeys := func(o *harness.Options) {
+		o.Direct = true
+		if l.s3 != nil {
+			o.Env = l.s3.Env()
+		}
+	}
 	n, err := newCluster(l.t, withKeys).NewNode("a")
 	must(l.t, err)
 	must(l.t, os.MkdirAll(n.Home, 0o700))
