@@ -21,7 +21,8 @@ const watchRequests = `() => {
 	let inFlight = 0;
 	window.work = {thumbnails: 0, costly: new Set()};
 	window.fetch = async (url, options) => {
-		const isThumbnail = url.endsWith("/thumbnail");
+		// The viewer's large pictures come from the same address. They are what the user is waiting for.
+		const isThumbnail = url.endsWith("/thumbnail") && !JSON.parse(options.body).large;
 		if (isThumbnail) work.thumbnails = Math.max(work.thumbnails, ++inFlight);
 		try {
 			const response = await original(url, options);

@@ -37,6 +37,15 @@ export async function loadPicture(version, size, signal) {
 }
 
 /**
+ * loadThumbnail is loadPicture for a thumbnail, which waits for its turn.
+ * @param {Version} version
+ * @param {AbortSignal} signal
+ */
+function loadThumbnail(version, signal) {
+  return thumbnailTurns.run(() => loadPicture(version, "thumbnail", signal), signal);
+}
+
+/**
  * isTemporary reports whether a request may succeed later. A failure without a status never reached the server.
  * @param {Failure} failure
  */
@@ -73,7 +82,7 @@ export function Thumbnail({ version }) {
       const wait = Math.min(FIRST_WAIT * 2 ** failures, LONGEST_WAIT);
       retry = window.setTimeout(() => setFailures(failures + 1), wait);
     }
-    thumbnailTurns.run(() => loadPicture(version, "thumbnail", signal), signal).then(setSource, onFailure);
+    loadThumbnail(version, signal).then(setSource, onFailure);
     return () => {
       controller.abort();
       clearTimeout(retry);
@@ -116,7 +125,7 @@ export function photoOf({ folder, path, size, rev, taken }) {
     taken: async (signal) => taken ?? (await call("taken", version, signal)).taken,
     page: folderURL(folder, "view", path, { rev }),
     url: async (signal) => (await call("link", version, signal)).url,
-    thumbnail: (signal) => loadPicture(version, "thumbnail", signal),
+    thumbnail: (signal) => loadThumbnail(version, signal),
     preview: (signal) => loadPicture(version, "preview", signal),
     download: () => download(version),
   };
