@@ -102,6 +102,18 @@ func TestOnlyCopyEndsOnlyWhileTheBackupCanBeRead(t *testing.T) {
 	}
 }
 
+// The last request to the backup has succeeded, so only a new one shows that it is away.
+func TestOnlyCopyDoesNotEndJustAfterTheBackupWentAway(t *testing.T) {
+	f := newOnlyCopyFixture(t)
+	f.save("diary", "dear diary")
+	f.awaitEviction("diary")
+	f.must(os.Rename(f.disk, f.disk+"-away"))
+	_, err := api.OpBackupAdd.Call(f.ctx, f.n.api(), api.BackupAddRequest{Name: "cloud", OnlyCopy: new(false)})
+	if err == nil || !f.isLeftToBackup() || !f.n.backups.HasOnlyCopy() {
+		t.Errorf("it was turned off while the backup was away: %v", err)
+	}
+}
+
 // After a recovery, the server has no content, and the backup has no watermark yet.
 func TestFilesAreNotLostWhileTheirOnlyCopyIsUnconfirmed(t *testing.T) {
 	f := newOnlyCopyFixture(t)

@@ -119,7 +119,13 @@ func (s *Service) changeOnlyCopy(ctx context.Context, req api.BackupAddRequest) 
 // what keeps its files from being taken for lost, so the role must not end then.
 func (r *backup) checkReadable(ctx context.Context) error {
 	r.awaitOpen(ctx)
-	return r.use(ctx, func(context.Context, *session) error {
+	return r.use(ctx, func(ctx context.Context, x *session) error {
+		// The state is that of the last request, which may have been long ago.
+		watched, stop := x.watch(ctx)
+		defer stop()
+		if err := x.observe(ctx, x.repo.Ping(watched)); err != nil {
+			return err
+		}
 		if _, failure := r.state(); !errors.Is(failure, backend.ErrFull) {
 			return failure
 		}
