@@ -282,6 +282,7 @@ func TestBrowserConnectsAnApp(t *testing.T) {
 	phone.click("Connect an app")
 	phone.see("Nextcloud Files")
 	phone.see(sam.Pairing.ServedBy.URL)
+	phone.see("If the program warns about the certificate")
 	phone.inspect("connect-computer")
 	phone.fill("What do you want to connect?", "android")
 	phone.fill("Name", "Camera")

@@ -45,7 +45,7 @@ const steps = [
     title: "Give this server a public name",
     text: "Phones and links then work from anywhere. This page stays on your home network.",
     page: "people",
-    isDone: (status) => status.node.public,
+    isDone: ({ node }) => node.public && node.public.mode !== "lan",
     button: html`<${Button} icon="link" action=${() => openDialog(PublicDialog, { purpose: "phones" })}
       >Choose a name…<//
     >`,

@@ -240,8 +240,13 @@ function AddAppDialog() {
     <//>`;
   }
   const isComputer = system === "computer";
+  const computerSteps = html`<${ComputerSteps} address=${location.origin} />
+    <p class="muted">
+      If the program warns about the certificate, ask whoever runs the server for its fingerprint. Trust the certificate
+      only if the program shows the same one.
+    </p>`;
   return html`<${Dialog} title="Connect an app" submit=${!isComputer && "Next"} action=${create}>
     <${SystemField} value=${system} onValue=${setSystem} />
-    ${isComputer ? html`<${ComputerSteps} address=${location.origin} />` : field}
+    ${isComputer ? computerSteps : field}
   <//>`;
 }
