@@ -33,13 +33,19 @@ type appender struct {
 	mu       sync.Mutex
 	active   map[id.Folder]*openPack // by directory
 	sealed   []*openPack             // closed to new records but not yet synced
+	unsynced int64                   // bytes written since the last takeDirty
 	next     uint32                  // number of the next pack
 	dirDirty bool                    // a pack was created since the last directory sync
 }
 
-// maxSealed is the number of unsynced full packs at which a write triggers a sync. It bounds
-// the latency of later syncs.
-const maxSealed = 3
+// A write triggers a sync when either of these limits is reached.
+const (
+	// maxUnsynced is in bytes. All writers share the packs, so this is how much of a large file a small save may have
+	// to wait for.
+	maxUnsynced = 32 << 20
+	// maxSealed is in full packs. Recovery relies on it if the index is lost.
+	maxSealed = 3
+)
 
 // resume sets the state found by recovery. active may be nil.
 func (a *appender) resume(active *openPack, next uint32) {
@@ -74,7 +80,8 @@ func (a *appender) write(to destination, b []byte, done func(n uint32, off int64
 	}
 	done(w.n, w.end)
 	w.end += int64(len(b))
-	return len(a.sealed) >= maxSealed, nil
+	a.unsynced += int64(len(b))
+	return a.unsynced >= maxUnsynced || len(a.sealed) >= maxSealed, nil
 }
 
 // seal closes an active pack to new records. The caller must hold mu.
@@ -135,6 +142,7 @@ func (a *appender) takeDirty(snapshot func()) (packs []dirtyPack, dirDirty bool)
 		}
 	}
 	a.sealed = nil
+	a.unsynced = 0
 	dirDirty = a.dirDirty
 	a.dirDirty = false
 	snapshot()

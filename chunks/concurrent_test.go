@@ -98,6 +98,24 @@ func TestSyncWithNothingToDo(t *testing.T) {
 	}
 }
 
+// Otherwise the next small save would have to wait until all of it is on the disk.
+func TestLargeFileIsSyncedAsItIsStored(t *testing.T) {
+	t.Parallel()
+	cfs := newCrashFS()
+	r := newTestStore(t, func(o *Options) { o.fs = cfs })
+	var syncs atomic.Int32
+	cfs.setFail(func(op, _ string) error {
+		if op == "sync" {
+			syncs.Add(1)
+		}
+		return nil
+	})
+	r.ingest(noise(0, maxUnsynced+1<<20), Pack)
+	if syncs.Load() == 0 {
+		t.Error("nothing was synced")
+	}
+}
+
 // All callers that arrive during a sync share the next one.
 func TestSyncIsShared(t *testing.T) {
 	t.Parallel()
