@@ -10,6 +10,7 @@ import (
 	"math/bits"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/lockstep-sync/lockstep/internal/fileops"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -21,7 +22,13 @@ const (
 	// A sender's unfinished uploads may take maxLead times the room that they leave to everyone else. Without a limit,
 	// one sender could fill the disk with uploads that it never finishes, and no eviction would help.
 	maxLead = 4
+	// flushBytes is how much of a resumable upload is written between two flushes.
+	flushBytes = 8 << 20
 )
+
+// flushTurn lets one upload at a time be flushed. Every save needs a flush of the same disk, and would otherwise wait
+// behind the data of all the large uploads in progress.
+var flushTurn sync.Mutex
 
 // ErrNoSpace means that there is no room for an upload at present.
 var ErrNoSpace = errors.New("the machine has too little free disk space for this save")
@@ -135,7 +142,7 @@ func (d Dir) Resume(name string, size int64) (*File, error) {
 		_ = file.Close()
 		return nil, fmt.Errorf("continue an upload: %w", err)
 	}
-	return &File{dir: d, file: file, size: size}, nil
+	return &File{dir: d, file: file, size: size, isResumable: true}, nil
 }
 
 func shorten(file *os.File, size int64) error {
@@ -161,6 +168,9 @@ type File struct {
 	dir  Dir
 	file *os.File
 	size int64
+	// isResumable is true if the data will have to be durable. Other files usually go before they reach the disk.
+	isResumable bool
+	syncErr     error
 	// unfinished is the argument of CountWith, or nil.
 	unfinished func() int64
 }
@@ -194,12 +204,25 @@ func (f *File) Write(data []byte) (int, error) {
 	if _, err := f.file.WriteAt(data, f.size); err != nil {
 		return 0, fmt.Errorf("write an upload: %w", err)
 	}
+	if f.isResumable && after/flushBytes > f.size/flushBytes {
+		if err := f.Sync(); err != nil {
+			return 0, fmt.Errorf("flush an upload: %w", err)
+		}
+	}
 	f.size = after
 	return len(data), nil
 }
 
-// Sync makes what has been written durable.
-func (f *File) Sync() error { return f.file.Sync() }
+// Sync makes what has been written durable. Once it has failed it always does, because the system reports lost data
+// only once.
+func (f *File) Sync() error {
+	flushTurn.Lock()
+	defer flushTurn.Unlock()
+	if f.syncErr == nil {
+		f.syncErr = f.file.Sync()
+	}
+	return f.syncErr
+}
 
 // Close keeps the file for Resume. Only Sync says whether the writes have worked.
 func (f *File) Close() { _ = f.file.Close() }
