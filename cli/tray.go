@@ -38,7 +38,8 @@ func runTray(ctx context.Context, a *app) error {
 	start := func(ctx context.Context) error {
 		err := startForTray(ctx, a, home)
 		if err != nil && ctx.Err() == nil {
-			desktop.Alert(failedStartTitle, api.ErrorText(err)) // The menu has closed, and has room for only a few words.
+			// The menu has closed, and has room for only a few words. They must do where there is no message box.
+			_ = desktop.Alert(failedStartTitle, api.ErrorText(err))
 		}
 		return err
 	}
