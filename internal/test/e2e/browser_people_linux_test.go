@@ -51,6 +51,7 @@ func TestBrowserPairsOnTheHomeNetwork(t *testing.T) {
 		t.Fatalf("got %v, want a warning about the certificate", err)
 	}
 	phone.see("Your connection is not private")
+	phone.until("the warning's own script", `() => document.readyState === "complete"`) // Until then, the link does nothing.
 	phone.call(`() => void setTimeout(() => document.querySelector("#proceed-link").click())`)
 	phone.click("Pair this device")
 	phone.see("Your files")
