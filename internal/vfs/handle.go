@@ -58,8 +58,8 @@ func Control(h Handle, fn func(fd uintptr) error) error {
 
 // KeepOpen makes h keep its access to the file until it is closed, or returns ErrBusy if the file is locked.
 //
-// It matters only on Windows. There, other programs can otherwise open the file exclusively or delete it
-// between two reads, and the next read then fails with ErrChanged.
+// It matters only on Windows. There, other programs can otherwise open the file exclusively, or replace,
+// rename or delete it, between two uses of h. The next use then fails with ErrChanged.
 func KeepOpen(h Handle) error {
 	if yielding, ok := unadapted(h).(interface{ keepOpen() error }); ok {
 		return yielding.keepOpen()

@@ -172,8 +172,10 @@ func (w *windowsFS) open(p id.Path, access uint32) (file Handle, err error) {
 			return withSentinel(ErrNotSupported, errors.New("is a "+st.Kind.String()))
 		}
 		if access != readWrite && !isOwn(p) {
-			file, err = openYielding(entry, p)
-			return err
+			return w.onDir("open", p.Dir(), func(dir ntHandle) error {
+				file, err = openYielding(dir, entry, p, st)
+				return err
+			})
 		}
 		h, err := entry.openContent(access)
 		if err != nil {

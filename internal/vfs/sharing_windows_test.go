@@ -95,3 +95,43 @@ func TestLongLocksDoNotStallEveryAttempt(t *testing.T) {
 	check("new file after a long wait", time.Second, 0, briefWait)
 	check("new file much later", time.Second, time.Hour, longWait)
 }
+
+// Many programs save by moving a new file over the old one, which Windows refuses while that has any handle.
+func TestReaderYieldsToReplacingSave(t *testing.T) {
+	f, dir := openTest(t)
+	writeFile(t, f, "file", "old", false)
+	writeFile(t, f, "file.new", "saved", false)
+	h, err := f.Open("file")
+	must(t, err)
+	defer h.Close()
+	_, err = h.Read(make([]byte, 1))
+	must(t, err)
+	must(t, h.Sync())
+
+	must(t, os.Rename(filepath.Join(dir, "file.new"), filepath.Join(dir, "file")))
+	_, err = h.Read(make([]byte, 1))
+	checkIs(t, err, ErrChanged)
+	_, err = h.Stat()
+	checkIs(t, err, ErrChanged)
+	_, err = h.Lease()
+	checkIs(t, err, ErrChanged)
+	checkIs(t, KeepOpen(h), ErrChanged)
+}
+
+func TestLeasedFileIsFollowedThroughRenames(t *testing.T) {
+	f, _ := openTest(t)
+	writeFile(t, f, "file", "old", false)
+	h, err := f.Open("file")
+	must(t, err)
+	defer h.Close()
+	lease, err := h.Lease()
+	must(t, err)
+	lease.Release()
+
+	must(t, f.Rename("file", "moved", NoReplace))
+	writeFile(t, f, "file", "other", false)
+	// The content cannot be checked, because Wine opens a renamed file again by its old name.
+	if st, err := h.Stat(); err != nil || st.Size != int64(len("old")) {
+		t.Errorf("the stat is %+v, %v", st, err)
+	}
+}

@@ -12,25 +12,37 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// On Windows, a program cannot open a file exclusively while another has it open for reading, and many
-// editors save that way. So one of the user's files is open for reading only during each read. Where
+// On Windows, a program cannot open a file exclusively, or move another over it, while someone has it open.
+// Many editors save in one of these ways. So one of the user's files is open only during each read. Where
 // the filesystem grants an opportunistic lock, such a program waits for that read instead of failing.
 // See "Opportunistic Locks" and "Breaking Oplocks" in Microsoft's documentation.
 
 // borrow calls f with a second, asynchronous handle to the file h. f must use no other handle to the
 // file, because that might wait for the lock.
 func (h ntHandle) borrow(access uint32, f func(ntHandle) error) error {
-	const requiringOplock = 0x10000 // FILE_OPEN_REQUIRING_OPLOCK leaves no gap before the lock.
-	file, err := h.createAsync("", access, shareAll, windows.FILE_OPEN, windows.FILE_NON_DIRECTORY_FILE|requiringOplock)
-	if err != nil {
-		file, err = h.createAsync("", access, shareAll, windows.FILE_OPEN, windows.FILE_NON_DIRECTORY_FILE)
-	}
+	file, err := h.openAsync(access)
 	if err != nil {
 		return err
 	}
+	return useAndClose(file, f)
+}
+
+// openAsync opens the file h again, for useAndClose.
+func (h ntHandle) openAsync(access uint32) (ntHandle, error) {
+	const requiringOplock = 0x10000 // FILE_OPEN_REQUIRING_OPLOCK leaves no gap before the lock.
+	file, err := h.createAsync("", access, shareAll, windows.FILE_OPEN, windows.FILE_NON_DIRECTORY_FILE|requiringOplock)
+	if err != nil {
+		return h.createAsync("", access, shareAll, windows.FILE_OPEN, windows.FILE_NON_DIRECTORY_FILE)
+	}
+	return file, nil
+}
+
+// useAndClose calls f under an opportunistic lock on file, if that is granted.
+func useAndClose(file ntHandle, f func(ntHandle) error) error {
 	lock := requestOplock(file)
 	defer lock.release()
 	defer file.close() // This lets a waiting program continue.
@@ -112,28 +124,82 @@ func (h ntHandle) readAt(b []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
-// yieldingHandle is a file that was opened for reading. Its own handle has no access to the content, so
-// other programs can open the file exclusively, and rename or delete it. But Windows usually refuses to rename
-// another file over one that has any handle.
+// yieldingHandle is a file that was opened for reading. It holds only the directory, and opens the file by its
+// name for each operation. That fails with ErrChanged if the name no longer belongs to the same file.
+//
+// Lease, KeepOpen and Fd pin the file. From then on it is followed through renames, and no program can replace it.
 type yieldingHandle struct {
-	*windowsHandle
+	dir    *os.File
+	path   id.Path
+	opened Stat
 
 	mu     sync.Mutex
 	offset int64 // of the next Read
+	// pinned has no access to the content, so other programs can still open the file exclusively.
+	pinned atomic.Pointer[windowsHandle]
 	// kept is an ordinary handle for reading, once keepOpen has been called.
 	kept atomic.Pointer[os.File]
 }
 
-// openYielding opens the file entry, whose path is p. It fails if the file cannot be read at present.
-func openYielding(entry ntHandle, p id.Path) (Handle, error) {
+// openYielding opens the file p, whose directory is dir. It fails if the file cannot be read at present.
+func openYielding(dir, entry ntHandle, p id.Path, st Stat) (Handle, error) {
 	if err := entry.borrow(windows.FILE_GENERIC_READ, func(ntHandle) error { return nil }); err != nil {
 		return nil, err
 	}
-	h, err := entry.open("", 0)
+	held, err := dir.open("", 0)
 	if err != nil {
 		return nil, err
 	}
-	return &yieldingHandle{windowsHandle: newHandle(h, p, false)}, nil
+	return &yieldingHandle{dir: os.NewFile(uintptr(held), string(p.Dir())), path: p, opened: st}, nil
+}
+
+// openEntry returns a handle without access to the content. The caller must close it.
+func (h *yieldingHandle) openEntry() (entry ntHandle, err error) {
+	err = onHandle(h.dir, func(dir ntHandle) error {
+		entry, err = dir.open(h.path.Base(), 0)
+		return err
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, ErrChanged
+	}
+	if err != nil {
+		return 0, err
+	}
+	now, err := entry.stat()
+	isSameFile := now.Kind == File && now.Ino == h.opened.Ino && now.Dev == h.opened.Dev
+	if err == nil && !isSameFile {
+		err = ErrChanged
+	}
+	if err != nil {
+		entry.close()
+		return 0, err
+	}
+	return entry, nil
+}
+
+// onEntry calls f with a handle to the file, which has no access to its content.
+func (h *yieldingHandle) onEntry(f func(ntHandle) error) error {
+	if pinned := h.pinned.Load(); pinned != nil {
+		return onHandle(pinned.file, f)
+	}
+	entry, err := h.openEntry()
+	if err != nil {
+		return err
+	}
+	defer entry.close()
+	return f(entry)
+}
+
+// pin keeps a handle to the file until Close. The caller must hold h.mu.
+func (h *yieldingHandle) pin() (*windowsHandle, error) {
+	if h.pinned.Load() == nil {
+		entry, err := h.openEntry()
+		if err != nil {
+			return nil, rootError("open", h.path, err)
+		}
+		h.pinned.Store(newHandle(entry, h.path, false))
+	}
+	return h.pinned.Load(), nil
 }
 
 func (h *yieldingHandle) Read(b []byte) (int, error) {
@@ -154,15 +220,14 @@ func (h *yieldingHandle) ReadAt(b []byte, off int64) (n int, err error) {
 	if off < 0 {
 		return 0, rootError("read", h.path, fs.ErrInvalid)
 	}
-	var readErr error
-	err = onHandle(h.file, func(entry ntHandle) error {
+	// The entry is closed before the read, because only the handle with the lock makes other programs wait.
+	var file ntHandle
+	err = h.onEntry(func(entry ntHandle) error {
 		if err := entry.checkLocal(); err != nil {
 			return err
 		}
-		return entry.borrow(windows.FILE_GENERIC_READ, func(file ntHandle) error {
-			n, readErr = file.readAt(b, off)
-			return nil
-		})
+		file, err = entry.openAsync(windows.FILE_GENERIC_READ)
+		return err
 	})
 	if errors.Is(err, ErrBusy) || errors.Is(err, fs.ErrNotExist) {
 		// The file is being saved, or has been deleted. Open found neither.
@@ -171,10 +236,61 @@ func (h *yieldingHandle) ReadAt(b []byte, off int64) (n int, err error) {
 	if err != nil {
 		return 0, rootError("read", h.path, err)
 	}
-	if errors.Is(readErr, io.EOF) {
+	err = useAndClose(file, func(file ntHandle) error {
+		n, err = file.readAt(b, off)
+		return err
+	})
+	if errors.Is(err, io.EOF) {
 		return n, io.EOF
 	}
-	return n, rootError("read", h.path, portableError(readErr))
+	return n, rootError("read", h.path, err)
+}
+
+func (h *yieldingHandle) Write([]byte) (int, error) { return 0, h.notWritable() }
+
+func (h *yieldingHandle) WriteAt([]byte, int64) (int, error) { return 0, h.notWritable() }
+
+func (h *yieldingHandle) Truncate(int64) error { return h.notWritable() }
+
+func (h *yieldingHandle) notWritable() error { return rootError("write", h.path, fs.ErrPermission) }
+
+func (h *yieldingHandle) Stat() (st Stat, err error) {
+	err = h.onEntry(func(entry ntHandle) error {
+		st, err = entry.stat()
+		return err
+	})
+	return st, rootError("stat", h.path, err)
+}
+
+func (h *yieldingHandle) Chmod(uint32) error { return nil }
+
+func (h *yieldingHandle) SetMTime(t filetime.Time) error {
+	return rootError("setmtime", h.path, h.onEntry(func(entry ntHandle) error { return entry.setMTime(t) }))
+}
+
+func (h *yieldingHandle) Sync() error {
+	if pinned := h.pinned.Load(); pinned != nil {
+		return pinned.Sync()
+	}
+	var file ntHandle
+	err := h.onEntry(func(entry ntHandle) (err error) {
+		file, err = entry.openAsync(windows.FILE_APPEND_DATA)
+		return err
+	})
+	if err == nil {
+		err = useAndClose(file, flushBuffers)
+	}
+	return rootError("sync", h.path, unlessRefused(err))
+}
+
+func (h *yieldingHandle) Lease() (Lease, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	pinned, err := h.pin()
+	if err != nil {
+		return nil, err
+	}
+	return pinned.Lease()
 }
 
 func (h *yieldingHandle) keepOpen() error {
@@ -183,7 +299,11 @@ func (h *yieldingHandle) keepOpen() error {
 	if h.kept.Load() != nil {
 		return nil
 	}
-	return h.do("open", func(entry ntHandle) error {
+	pinned, err := h.pin()
+	if err != nil {
+		return err
+	}
+	return pinned.do("open", func(entry ntHandle) error {
 		if err := entry.checkLocal(); err != nil {
 			return err
 		}
@@ -195,15 +315,19 @@ func (h *yieldingHandle) keepOpen() error {
 	})
 }
 
-// Fd returns a handle for reading, which is valid until Close. It is invalid if the file is locked.
+// Fd returns a handle for reading, which is valid until Close. It is invalid if the file is locked or has been replaced.
 func (h *yieldingHandle) Fd() uintptr {
 	_ = h.keepOpen()
 	return h.kept.Load().Fd()
 }
 
 func (h *yieldingHandle) Close() error {
+	// Nothing was written through these, so closing them loses nothing.
 	if kept := h.kept.Load(); kept != nil {
-		_ = kept.Close() // It was only read.
+		_ = kept.Close()
 	}
-	return h.windowsHandle.Close()
+	if pinned := h.pinned.Load(); pinned != nil {
+		_ = pinned.Close()
+	}
+	return h.dir.Close()
 }
