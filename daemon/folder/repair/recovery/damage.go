@@ -143,9 +143,57 @@ func looksDamaged(ctx context.Context, ws *workspace.Workspace, f vfs.FS, s sigh
 	return err != nil || !endsInZeros(tail, r.Size)
 }
 
-// looksIncomplete is like looksDamaged for a file that has no recorded version.
-func looksIncomplete(f vfs.FS, s sighting) bool {
-	return s.stat.Size%pageSize == 0 || fileEndsInZeros(f, s)
+// looksIncomplete is like looksDamaged and hasNewGap for a file that has no recorded version.
+func looksIncomplete(ctx context.Context, f vfs.FS, s sighting) bool {
+	return s.stat.Size%pageSize == 0 || fileEndsInZeros(f, s) || fileHasGap(ctx, f, s)
+}
+
+// hasNewGap reports whether a file has a gap, although its recorded version is not known to have one.
+func hasNewGap(ctx context.Context, ws *workspace.Workspace, f vfs.FS, s sighting, r local.Row) bool {
+	if !fileHasGap(ctx, f, s) {
+		return false
+	}
+	for row, err := range ws.Chunks.Rows(ctx, workspace.FileOf(r.Content), nil) {
+		if err != nil {
+			return true
+		}
+		data, err := ws.Chunks.Get(ctx, row.ID, chunks.Chunk, nil)
+		if err == nil && hasGap(data, row.Offset) {
+			return false
+		}
+	}
+	return true
+}
+
+// fileHasGap is false if the file cannot be read.
+func fileHasGap(ctx context.Context, f vfs.FS, s sighting) bool {
+	h, err := f.Open(s.path)
+	if err != nil {
+		return false
+	}
+	defer h.Close()
+	buf := make([]byte, min(s.stat.Size, 256*pageSize))
+	for offset := int64(0); offset < s.stat.Size && ctx.Err() == nil; offset += int64(len(buf)) {
+		n, _ := h.ReadAt(buf, offset)
+		if hasGap(buf[:n], offset) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasGap reports whether data, which starts at offset in its file, has a gap: a page whose last sector has only zeros.
+// A system may write pages in any order, so a power loss can leave one unwritten in the middle of a file. Such a page
+// starts with the old content, if the save has appended to the file.
+func hasGap(data []byte, offset int64) bool {
+	var zeros [sectorSize]byte
+	firstEnd := pageSize - int(offset%pageSize)
+	for end := firstEnd; end <= len(data); end += pageSize {
+		if bytes.HasSuffix(data[:end], zeros[:]) {
+			return true
+		}
+	}
+	return false
 }
 
 // fileEndsInZeros is false if the file cannot be read.

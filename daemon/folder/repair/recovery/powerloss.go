@@ -171,7 +171,7 @@ func (c *check) visitUnknown(ctx context.Context, s sighting) {
 	} else if s.stat.Kind == vfs.File && s.stat.Nlink > 1 {
 		c.unknownLinks = append(c.unknownLinks, s)
 	}
-	if c.mayBeUnwritten(s) && looksIncomplete(c.fs, s) {
+	if c.mayBeUnwritten(s) && looksIncomplete(ctx, c.fs, s) {
 		c.hold(s)
 	}
 }
@@ -342,7 +342,7 @@ func (c *check) visitDir(s sighting, r local.Row) {
 func (c *check) visitFile(ctx context.Context, s sighting, r local.Row) error {
 	hasLog := sqlite.HasLog(c.fs, s.path, s.stat)
 	if c.isNewer(s, r.ID) || hasLog {
-		if !hasLog && !s.stat.Same(r.Stat) && looksDamaged(ctx, c.ws, c.fs, s, r) {
+		if !hasLog && !s.stat.Same(r.Stat) && c.looksTorn(ctx, s, r) {
 			c.hold(s)
 		}
 		if c.states[r.ID] != nil {
@@ -372,6 +372,14 @@ func (c *check) visitFile(ctx context.Context, s sighting, r local.Row) error {
 		c.damaged[s.stat.Ino] = true
 	}
 	return c.moveAside(s)
+}
+
+// looksTorn reports whether a file that is newer than its row r seems to be only partly written.
+func (c *check) looksTorn(ctx context.Context, s sighting, r local.Row) bool {
+	if looksDamaged(ctx, c.ws, c.fs, s, r) {
+		return true
+	}
+	return c.mayBeUnwritten(s) && hasNewGap(ctx, c.ws, c.fs, s, r)
 }
 
 // moveAside moves a file to tornDir, or else holds it.

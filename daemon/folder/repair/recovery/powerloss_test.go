@@ -301,6 +301,27 @@ func TestFileThatWasCutShortWaitsForUser(t *testing.T) {
 	})
 }
 
+// The disk has got the last page of a save that the daemon never saw, but not one before it.
+func TestFileWithUnwrittenPageWaitsForUser(t *testing.T) {
+	start := strings.Repeat("x", 5000)
+	torn := start + strings.Repeat("\x00", 8192-5000) + "end"
+	withFolder(t, "appended="+start+" sparse="+torn, func(t *testing.T, f *folder) {
+		f.Edit("write appended=" + torn + " created=" + torn + " sparse=" + torn + "more")
+		f.Edit("fsync appended; fsync created; fsync sparse; fsync .")
+		f.crash(memfs.PowerLoss, 0)
+		f.start("second boot")
+		held := f.Ingester.Status().LocalOnly
+		for _, name := range []id.Path{"appended", "created"} {
+			if !held[name].Is(reason.ZerosAfterPowerLoss) {
+				t.Errorf("%s is held for the reason %v", name, held[name])
+			}
+		}
+		if cause := held["sparse"]; cause != nil {
+			t.Errorf("a file that has always had zeros is held: %v", cause)
+		}
+	})
+}
+
 // A file that was being created is not synced as the disk happens to have it.
 func TestIncompleteNewFileWaitsForUser(t *testing.T) {
 	withFolder(t, "moved=", func(t *testing.T, f *folder) {
