@@ -45,11 +45,19 @@ const failedStartTitle = "Lockstep could not start"
 
 // showFailedLaunch interrupts only a user who is waiting for the browser. At login, a notification is enough.
 func showFailedLaunch(ctx context.Context, cause error, noBrowser bool) {
-	text := api.ErrorText(cause)
-	if !noBrowser && desktop.Alert(failedStartTitle, text) {
+	if !noBrowser && alertFailedStart(cause) {
 		return
 	}
-	_ = desktop.Notify(ctx, failedStartTitle, text) // There is no other place to say it.
+	_ = desktop.Notify(ctx, failedStartTitle, api.ErrorText(cause)) // There is no other place to say it.
+}
+
+// alertFailedStart shows the cause in a message box, with steps that need no terminal. It reports whether it could.
+func alertFailedStart(cause error) (wasShown bool) {
+	return desktop.Alert(failedStartTitle,
+		"Your files are still there, but they do not sync until Lockstep starts.",
+		"Reason: "+api.ErrorText(cause),
+		"Correct that if you can, or else restart the computer. Then open Lockstep from the Start menu. "+
+			"If this message returns, send a picture of it to the person who set Lockstep up.")
 }
 
 func runLaunch(ctx context.Context, a *app, noBrowser bool) error {

@@ -10,7 +10,6 @@ import (
 	"github.com/lockstep-sync/lockstep/cli/session"
 	"github.com/lockstep-sync/lockstep/cli/tray"
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/internal/desktop"
 )
 
 func newTrayCommand(a *app) *cobra.Command {
@@ -39,7 +38,7 @@ func runTray(ctx context.Context, a *app) error {
 		err := startForTray(ctx, a, home)
 		if err != nil && ctx.Err() == nil {
 			// The menu has closed, and has room for only a few words. They must do where there is no message box.
-			_ = desktop.Alert(failedStartTitle, api.ErrorText(err))
+			_ = alertFailedStart(err)
 		}
 		return err
 	}

@@ -3,4 +3,4 @@
 package desktop
 
 // Alert returns false, because only Windows has a message box that needs no graphical library.
-func Alert(_, _ string) (wasShown bool) { return false }
+func Alert(string, ...string) (wasShown bool) { return false }

@@ -92,6 +92,9 @@ func describeDecodeError(err error) error {
 		e := strict.Errors[0]
 		row, _ := e.Position()
 		key := strings.Join(e.Key(), ".")
+		if nearestKey(key) == "" { // A list of all keys would bury the remedy.
+			return fmt.Errorf("line %d: unknown key %q; correct or delete that line", row, key)
+		}
 		return fmt.Errorf("line %d: %w", row, unknownKey(key))
 	}
 	if e, ok := errors.AsType[*toml.DecodeError](err); ok {
