@@ -75,6 +75,21 @@ const harmless = ["keepers_copying", "sole_keeper"];
 /** @param {FolderStatus["replication"]} replication */
 const lacksCopies = (replication) => replication?.reasons?.slice(1).some(({ code }) => !harmless.includes(code));
 
+const needMoreKeepers = ["no_keepers", "too_few_keepers"];
+
+/**
+ * MissingCopies explains the badge "Too few copies".
+ * @param {{replication: FolderStatus["replication"]}} props
+ */
+function MissingCopies({ replication }) {
+  const needsKeeper = replication?.reasons?.some(({ code }) => needMoreKeepers.includes(code));
+  if (!needsKeeper) return html`<small><${Sentence} text=${replication?.summary} /></small>`;
+  return html`<small
+    >Too few machines keep this folder's history. For another copy, sync the folder on another machine, or${" "}
+    <a href="#/backup">add a backup</a>.</small
+  >`;
+}
+
 /** @param {{folder: FolderStatus, status: Status}} props */
 function SyncedFolder({ folder, status }) {
   const { name, transferSize = 0, pending_bytes, replication } = folder;
@@ -85,9 +100,10 @@ function SyncedFolder({ folder, status }) {
       >${messages.map(({ message }) => html`<${Sentence} text=${message} />`)}</small
     >
     ${transferSize > 0 && html`<progress aria-label="Download of ${titleOf(name)}" max=${transferSize} value=${transferSize - pending_bytes} />`}`;
-  return html`<${FolderTile} name=${name} note=${note} details=${!badgeSaysAll && details}>
+  const missingCopies = lacksCopies(replication) && html`<${MissingCopies} replication=${replication} />`;
+  return html`<${FolderTile} name=${name} note=${note} details=${badgeSaysAll ? missingCopies : details}>
     <${Badge} ...${folderState(folder)} />
-    ${lacksCopies(replication) && html`<${Badge} tone="warn" label="Too few copies" />`}
+    ${missingCopies && html`<${Badge} tone="warn" label="Too few copies" />`}
   <//>`;
 }
 
