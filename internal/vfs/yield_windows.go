@@ -166,8 +166,7 @@ func (h *yieldingHandle) openEntry() (entry ntHandle, err error) {
 		return 0, err
 	}
 	now, err := entry.stat()
-	isSameFile := now.Kind == File && now.Ino == h.opened.Ino && now.Dev == h.opened.Dev
-	if err == nil && !isSameFile {
+	if err == nil && !h.isOpenedFile(now) {
 		err = ErrChanged
 	}
 	if err != nil {
@@ -175,6 +174,19 @@ func (h *yieldingHandle) openEntry() (entry ntHandle, err error) {
 		return 0, err
 	}
 	return entry, nil
+}
+
+// isOpenedFile reports whether st is a stat of the file that was opened.
+func (h *yieldingHandle) isOpenedFile(st Stat) bool {
+	if st.Kind != File || st.Dev != h.opened.Dev {
+		return false
+	}
+	if st.Ino == h.opened.Ino {
+		return true
+	}
+	// Some network drives give a file a new number whenever it is opened.
+	st.Ino = h.opened.Ino
+	return st.Same(h.opened)
 }
 
 // onEntry calls f with a handle to the file, which has no access to its content.

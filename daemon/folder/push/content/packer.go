@@ -55,7 +55,8 @@ type Packer struct {
 	thin   bool
 	upload func() Upload
 	wake   chan struct{}
-	// open keeps waiting files readable if the user removes or replaces them. It belongs to Run.
+	// open keeps waiting files readable if the user removes or replaces them, except on Windows, where that would make
+	// the user's save fail. It belongs to Run.
 	open map[uint64]vfs.Handle
 	// keepers was last seen to change at the time progress. Both belong to Run.
 	keepers  keeperProgress
@@ -219,7 +220,9 @@ func (p *Packer) packAll(ctx context.Context) error {
 			return p.finish(ctx, stored)
 		case errors.Is(err, chunks.ErrChanged):
 			p.giveUp(r)
-		case !workspace.IsGone(err): // A missing file may only have moved.
+		case workspace.IsGone(err), errors.Is(err, vfs.ErrChanged):
+			// The file may only have moved, so the next pass looks for it again.
+		default:
 			p.ws.Log.Warn("failed to copy a file into history", "name", r.Name, "error", err)
 			p.report(r.File, err)
 		}

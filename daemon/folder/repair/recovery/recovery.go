@@ -219,7 +219,7 @@ func (g *Guard) fsync(ctx context.Context, f vfs.FS, dirty local.Dirty) error {
 			}
 			err = errors.Join(workspace.Flush(file), file.Close())
 		}
-		if workspace.IsGone(err) {
+		if workspace.IsGone(err) || errors.Is(err, vfs.ErrChanged) {
 			dirty.All = true
 		} else if err != nil {
 			return err
