@@ -144,18 +144,25 @@ func looksDamaged(ctx context.Context, ws *workspace.Workspace, f vfs.FS, s sigh
 }
 
 // looksIncomplete is like looksDamaged and hasNewGap for a file that has no recorded version.
-func looksIncomplete(ctx context.Context, f vfs.FS, s sighting) bool {
-	return s.stat.Size%pageSize == 0 || fileEndsInZeros(f, s) || fileHasGap(ctx, f, s)
+func looksIncomplete(f vfs.FS, s sighting) bool {
+	return s.stat.Size%pageSize == 0 || fileEndsInZeros(f, s) || fileHasGap(f, s)
 }
+
+// gapWindow is how many bytes at the end of a file are searched for a gap. That bounds the delay of a start. The end is
+// what most saves write last.
+const gapWindow = 1 << 20
 
 // hasNewGap reports whether a file has a gap, although its recorded version is not known to have one.
 func hasNewGap(ctx context.Context, ws *workspace.Workspace, f vfs.FS, s sighting, r local.Row) bool {
-	if !fileHasGap(ctx, f, s) {
+	if !fileHasGap(f, s) {
 		return false
 	}
 	for row, err := range ws.Chunks.Rows(ctx, workspace.FileOf(r.Content), nil) {
 		if err != nil {
 			return true
+		}
+		if row.Offset+int64(row.Len) <= r.Size-gapWindow {
+			continue
 		}
 		data, err := ws.Chunks.Get(ctx, row.ID, chunks.Chunk, nil)
 		if err == nil && hasGap(data, row.Offset) {
@@ -166,20 +173,9 @@ func hasNewGap(ctx context.Context, ws *workspace.Workspace, f vfs.FS, s sightin
 }
 
 // fileHasGap is false if the file cannot be read.
-func fileHasGap(ctx context.Context, f vfs.FS, s sighting) bool {
-	h, err := f.Open(s.path)
-	if err != nil {
-		return false
-	}
-	defer h.Close()
-	buf := make([]byte, min(s.stat.Size, 256*pageSize))
-	for offset := int64(0); offset < s.stat.Size && ctx.Err() == nil; offset += int64(len(buf)) {
-		n, _ := h.ReadAt(buf, offset)
-		if hasGap(buf[:n], offset) {
-			return true
-		}
-	}
-	return false
+func fileHasGap(f vfs.FS, s sighting) bool {
+	tail, ok := readTail(f, s, gapWindow)
+	return ok && hasGap(tail, s.stat.Size-int64(len(tail)))
 }
 
 // hasGap reports whether data, which starts at offset in its file, has a gap: a page whose last sector has only zeros.
@@ -198,14 +194,20 @@ func hasGap(data []byte, offset int64) bool {
 
 // fileEndsInZeros is false if the file cannot be read.
 func fileEndsInZeros(f vfs.FS, s sighting) bool {
+	tail, ok := readTail(f, s, sectorSize)
+	return ok && endsInZeros(tail, s.stat.Size)
+}
+
+// readTail returns at most size bytes from the end of a file, and reports whether it could read them.
+func readTail(f vfs.FS, s sighting, size int64) (tail []byte, ok bool) {
 	h, err := f.Open(s.path)
 	if err != nil {
-		return false
+		return nil, false
 	}
 	defer h.Close()
-	tail := make([]byte, min(s.stat.Size, sectorSize))
+	tail = make([]byte, min(s.stat.Size, size))
 	n, _ := h.ReadAt(tail, s.stat.Size-int64(len(tail)))
-	return n == len(tail) && endsInZeros(tail, s.stat.Size)
+	return tail, n == len(tail)
 }
 
 // endsInZeros reports whether the last sector of a file with the given tail and size has only zeros.

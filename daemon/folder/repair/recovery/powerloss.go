@@ -171,7 +171,7 @@ func (c *check) visitUnknown(ctx context.Context, s sighting) {
 	} else if s.stat.Kind == vfs.File && s.stat.Nlink > 1 {
 		c.unknownLinks = append(c.unknownLinks, s)
 	}
-	if c.mayBeUnwritten(s) && looksIncomplete(ctx, c.fs, s) {
+	if c.mayBeUnwritten(s) && looksIncomplete(c.fs, s) {
 		c.hold(s)
 	}
 }
