@@ -45,3 +45,22 @@ func TestBrowserHomeIsCalmAfterRecovery(t *testing.T) {
 	u.audit("home-from-backup")
 	u.expectBanners(1)
 }
+
+func TestBrowserHomeExplainsTooFewCopies(t *testing.T) {
+	u := newUITest(t)
+	writeFile(t, u.desktop, "plan.md", []byte("first"))
+	lockstep(t, u.ctx, u.desktop, 0, "folder", "add", u.desktop.Tree, "--name", folderName)
+	u.signIn(u.desktop)
+	u.see("In sync")
+	u.see("Too few copies")
+	u.see("sync the folder on another machine")
+	u.audit("home-too-few-copies")
+	u.click("add a backup")
+	u.until("the Backup page", `() => location.hash === "#/backup"`)
+
+	t.Log("a backup ends the warning")
+	lockstep(t, u.ctx, u.desktop, 0, "backup", "add", "disk", t.TempDir())
+	u.click("Home")
+	u.see("In sync")
+	u.seeNo("Too few copies")
+}
