@@ -63,6 +63,9 @@ type episode struct {
 	// counted is when gone was last determined or, during a hold, when it last changed.
 	counted time.Time
 	gone    int
+	// knownFiles is a lower bound for the files of the folder, which was established at the time sized.
+	knownFiles int
+	sized      time.Time
 }
 
 type deletion struct {
@@ -125,6 +128,7 @@ func (g *Guard) Review(f vfs.FS, plan reconcile.LocalPlan, backlog int) (ingest.
 			return v, err
 		}
 	}
+	g.knownFiles -= len(plan.Updates) // Each may remove a file.
 	if len(deleted) > 0 {
 		g.began = cmp.Or(g.began, now)
 		g.recent = append(g.recent, deleted...)
@@ -174,16 +178,26 @@ func (g *Guard) needsCount(deleted, backlog int) bool {
 	if deleted < minFiles && !moreMayFollow {
 		return false
 	}
-	limit := max(smallFolder, deleted*countRatio)
+	return !g.hasMoreFiles(max(smallFolder, deleted*countRatio))
+}
+
+// hasMoreFiles reports whether the folder has more than n files. A long deletion asks for each of its plans, with a
+// growing n. So this reads twice as many rows as it must, and answers the next calls from that.
+func (g *Guard) hasMoreFiles(n int) bool {
+	if g.knownFiles > n && time.Since(g.sized) < window {
+		return true
+	}
+	g.sized = time.Now()
+	g.knownFiles = 0
 	for r := range g.ws.Local.Tree(g.ws.ID).All(entry.Location{}) {
 		if r.Kind != entry.Dir {
-			limit--
+			g.knownFiles++
 		}
-		if limit < 0 {
-			return false
+		if g.knownFiles > 2*n {
+			break
 		}
 	}
-	return true
+	return g.knownFiles > n
 }
 
 // decide counts the missing files, of which the plan deletes the given number.

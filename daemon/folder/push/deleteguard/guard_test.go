@@ -130,6 +130,18 @@ var cases = map[string]func(f folder, all []id.Path){
 		f.review(f.unlink(all[:30]), 0, "immediate")
 		f.review(f.unlink(all[30:60]), 0, "held")
 	},
+	"large folder": func(f folder, _ []id.Path) {
+		var missing []id.Path
+		for i := range 12_000 {
+			p := id.Path(fmt.Sprint("missing", i))
+			f.track(p, entry.File, id.Sum([]byte(p)))
+			missing = append(missing, p)
+		}
+		time.Sleep(time.Minute)
+		f.review(missing[:300], 0, "immediate")
+		f.review(missing[300:500], 0, "immediate")
+		f.review(missing[500:700], 0, "held") // That is over a twentieth, so the guard counts.
+	},
 	"far apart": func(f folder, all []id.Path) {
 		f.review(f.unlink(all[:30]), 0, "immediate")
 		time.Sleep(time.Minute)
