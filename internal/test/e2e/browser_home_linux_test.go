@@ -59,7 +59,7 @@ func TestBrowserHomeExplainsTooFewCopies(t *testing.T) {
 	u.until("the Backup page", `() => location.hash === "#/backup"`)
 
 	t.Log("a backup ends the warning")
-	lockstep(t, u.ctx, u.desktop, 0, "backup", "add", "disk", t.TempDir())
+	lockstep(t, u.ctx, u.desktop, 0, "backup", "add", "disk", t.TempDir(), "--stays-attached")
 	u.click("Home")
 	u.see("In sync")
 	u.seeNo("Too few copies")

@@ -86,7 +86,7 @@ function MissingCopies({ replication }) {
   if (!needsKeeper) return html`<small><${Sentence} text=${replication?.summary} /></small>`;
   return html`<small
     >Too few machines keep this folder's history. For another copy, sync the folder on another machine, or${" "}
-    <a href="#/backup">add a backup</a>.</small
+    <a href="#/backup">add a backup</a> that stays connected.</small
   >`;
 }
 
