@@ -54,11 +54,10 @@ func TestRefusedBrowserMoveChangesNothing(t *testing.T) {
 	p.wantMove("docs/large", "samira/large", "folder is full")
 	f.setPerson(api.PersonSetRequest{Folders: []api.DeviceFolder{{Name: "docs"}}})
 	p.wantMove("samira/note", "docs/note", "drive_read_only")
+	p.wantMove("docs/secret", "samira/copy", "drive_read_only")
 	if f.headOf("samira") != own || f.headOf("docs") != docs {
 		t.Error("a folder has changed")
 	}
-
-	p.wantMove("docs/secret", "samira/copy", "removing the original failed")
 	p.wantContent("docs/secret", "secret")
 }
 
