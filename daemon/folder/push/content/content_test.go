@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -105,6 +106,9 @@ func TestPackerFollowsWaitingFile(t *testing.T) {
 		"removed": func(f fixture, r local.Row) {
 			f.check(os.Remove(f.path("a")))
 			f.update(r, local.Row{})
+			b := f.ws.Local.NewBatch()
+			f.ws.DropFile(b, r.File)
+			f.check(b.Commit(false))
 		},
 		"moved and redirected": func(f fixture, r local.Row) {
 			f.check(os.Rename(f.path("a"), f.path("b")))
@@ -135,8 +139,14 @@ func TestPackerFollowsWaitingFile(t *testing.T) {
 				return content.Upload{Behind: calls <= 2}
 			})
 			f.check(p.Run(ctx))
-			want := name != "overwritten"
-			if packed, flag := f.isPacked(row), f.ws.Local.Tree(f.ws.ID).ByInode(row.Stat.Ino).Unpacked; packed != want || flag == want {
+			wantFlag := name == "overwritten"
+			// Windows lacks a handle that keeps a removed file readable without making other programs' saves fail.
+			// There the packer must give up, as it does for an overwritten file.
+			unreadable := name == "removed" && runtime.GOOS == "windows"
+			wantPacked := name != "overwritten" && !unreadable
+			packed := f.isPacked(row)
+			flag := f.ws.Local.Tree(f.ws.ID).ByInode(row.Stat.Ino).Unpacked
+			if packed != wantPacked || flag != wantFlag {
 				t.Errorf("packed = %v, Row.Unpacked = %v", packed, flag)
 			}
 		})
