@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"strings"
 	"testing"
 )
 
@@ -96,6 +97,9 @@ func TestBrowserTurnsCommandsIntoButtons(t *testing.T) {
 		u.click(label)
 		u.until("the dialog for "+command, `() => Boolean(document.querySelector("dialog[open]"))`)
 		u.seeNo("Loading…")
+		if strings.HasPrefix(command, "device add") {
+			u.see("Pairing needs a machine") // Until its answer arrives, an empty dialog stands in for this one.
+		}
 		u.call(`() => { document.querySelector("dialog[open]").close(); return ""; }`)
 		u.seeNoDialog()
 	}
