@@ -347,7 +347,7 @@ func TestMissingPackNumberIsNotReused(t *testing.T) {
 	r.open()
 	b := noise(2, 9000)
 	f := r.ingest(b, Pack)
-	// Killed before the index is written.
+	r.kill() // before the index is written
 	r.open()
 	r.checkContent(f, b)
 }
