@@ -160,9 +160,15 @@ func sendAll(t *testing.T, to string, m []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close()
-	_, _ = c.Write(m)             // the server may close the connection early
+	// The server may close the connection early. Under Wine, that does not always end a write, but our own Close does.
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		_, _ = c.Write(m)
+	}()
 	_, _ = io.Copy(io.Discard, c) // unread data causes a reset
+	_ = c.Close()
+	<-written
 }
 
 // A hostile response fails the call before much memory is allocated.
