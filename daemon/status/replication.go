@@ -276,13 +276,15 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 
 // plannedCopies returns how many keepers a folder has or is meant to get.
 func plannedCopies(r meta.Replication) int {
-	active := 0
+	keepers := 0
 	for _, k := range r.Keepers {
-		if k.Active {
-			active++
+		// The leader may release a keeper just as it is set to history=full, and then assigns it again.
+		willBeAssigned := k.Offer == command.OfferFull && k.Willing() && !k.NoRoom
+		if k.Active || willBeAssigned {
+			keepers++
 		}
 	}
-	return max(r.Copies, active)
+	return max(r.Copies, keepers)
 }
 
 // openingBackups counts the working backups that are not yet recorded as keepers in r. A backup becomes a keeper only

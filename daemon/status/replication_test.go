@@ -100,3 +100,27 @@ func TestPausedSourceIsNoDamage(t *testing.T) {
 		t.Errorf("got %q, want the pause as the cause", got)
 	}
 }
+
+// If the leader releases a keeper just as it is set to history=full, it soon assigns that keeper again. A wait that
+// starts in between must not fail for lack of planned copies.
+func TestPlannedCopies(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		second command.Keeper
+		want   int
+	}{
+		{"active", command.Keeper{Active: true}, 2},
+		{"not chosen", command.Keeper{}, 1},
+		{"about to be assigned", command.Keeper{Offer: command.OfferFull}, 2},
+		{"without room", command.Keeper{Offer: command.OfferFull, NoRoom: true}, 1},
+		{"leaving", command.Keeper{Offer: command.OfferFull, Leaving: true}, 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			first := command.Keeper{Offer: command.OfferFull, Active: true}
+			r := meta.Replication{Copies: 1, Keepers: []command.Keeper{first, c.second}}
+			if got := plannedCopies(r); got != c.want {
+				t.Errorf("%d copies are planned, want %d", got, c.want)
+			}
+		})
+	}
+}
