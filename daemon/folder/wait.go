@@ -170,6 +170,12 @@ func (e *Engine) Wait(ctx context.Context) (WaitResult, error) {
 	}
 	before := e.board.get()
 	reached, err := e.waitOnce(ctx)
+	_, isBlocked := errors.AsType[*BlockedError](err)
+	hasPulled := e.board.get().pulls.Applied != before.pulls.Applied
+	if isBlocked && hasPulled {
+		// The scan may have blocked a path that the pull has removed since. Another scan finds out.
+		reached, err = e.waitOnce(ctx)
+	}
 	if err != nil {
 		return WaitResult{}, err
 	}
