@@ -331,7 +331,15 @@ func TestPathsThatAreTooLongCanBeRemoved(t *testing.T) {
 			withCluster(t, func(c *cluster) {
 				c.run("requires linux", "given top/kept=0", "mark before", "b: only /top")
 				c.run(fmt.Sprintf("given top/1%[1]s/ top/2%[1]s/f=0 top/3%[1]s/g=0", chain))
-				c.run(fmt.Sprintf("a: mount mv top/3 top/2%[1]s/3; mount mv top/2 top/1%[1]s/2", chain))
+				moveInner := fmt.Sprintf("mount mv top/3 top/2%s/3", chain)
+				moveOuter := fmt.Sprintf("mount mv top/2 top/1%s/2", chain)
+				if repair == "a: rm top/1" {
+					// Removing top/1 from a's disk deletes only what has arrived in it. If a applied the outer move
+					// first, the inner one would be blocked, and top/3 would rightly survive.
+					c.run("a: "+moveInner, "a: await lacks top/3", "a: "+moveOuter)
+				} else {
+					c.run("a: " + moveInner + "; " + moveOuter)
+				}
 				c.run("a: await lacks top/2", "b: await lacks top/2")
 				c.run(repair, "sync", "tree top/kept=0; conflicts 0")
 			})
