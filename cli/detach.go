@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -19,6 +20,8 @@ const (
 	maxLogMiB = 10
 	// maxCrashLog is the size in bytes above which the crash log is emptied before a start.
 	maxCrashLog = 1 << 20
+	// failedStartPrefix precedes the cause in the error for a daemon that has exited before it answered.
+	failedStartPrefix = "the daemon failed to start: "
 )
 
 // openCrashLog opens the file that receives a detached process's stderr, and returns its size. It
@@ -76,7 +79,7 @@ func runDetached(ctx context.Context, daemon *connector, home string, o daemonOp
 		case <-exited:
 			out, _ := io.ReadAll(io.NewSectionReader(stderr, offset, 2048))
 			cause := strings.TrimPrefix(strings.TrimSpace(string(out)), "lockstep: ")
-			return fmt.Errorf("the daemon failed to start: %s", cmp.Or(cause, cmd.ProcessState.String()))
+			return errors.New(failedStartPrefix + cmp.Or(cause, cmd.ProcessState.String()))
 		case <-time.After(daemonPollInterval):
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os/exec"
 	"runtime"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -29,11 +30,16 @@ the desktop also runs it with --no-browser when you log in.`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			err := withoutOwnConsole(a.node.Program, func() error { return runLaunch(cmd.Context(), a, noBrowser) })
-			if err != nil && a.env.hasDisplay() && !a.out.IsTerminal(a.out.Stderr) {
-				showFailedLaunch(cmd.Context(), err, noBrowser) // Nobody reads the output of a launcher.
+			for {
+				err := withoutOwnConsole(a.node.Program, func() error { return runLaunch(cmd.Context(), a, noBrowser) })
+				isLauncher := a.env.hasDisplay() && !a.out.IsTerminal(a.out.Stderr) // Nobody reads a launcher's output.
+				if err == nil || !isLauncher {
+					return err
+				}
+				if showFailedLaunch(cmd.Context(), err, noBrowser) != desktop.Retry {
+					return err
+				}
 			}
-			return err
 		},
 	}
 	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "do not open the web interface")
@@ -44,20 +50,26 @@ the desktop also runs it with --no-browser when you log in.`,
 const failedStartTitle = "Lockstep could not start"
 
 // showFailedLaunch interrupts only a user who is waiting for the browser. At login, a notification is enough.
-func showFailedLaunch(ctx context.Context, cause error, noBrowser bool) {
-	if !noBrowser && alertFailedStart(cause) {
-		return
+func showFailedLaunch(ctx context.Context, cause error, noBrowser bool) desktop.Answer {
+	answer := desktop.NotAsked
+	if !noBrowser {
+		answer = askToStartAgain(cause)
 	}
-	_ = desktop.Notify(ctx, failedStartTitle, api.ErrorText(cause)) // There is no other place to say it.
+	if answer == desktop.NotAsked {
+		_ = desktop.Notify(ctx, failedStartTitle, api.ErrorText(cause)) // There is no other place to say it.
+	}
+	return answer
 }
 
-// alertFailedStart shows the cause in a message box, with steps that need no terminal. It reports whether it could.
-func alertFailedStart(cause error) (wasShown bool) {
-	return desktop.Alert(failedStartTitle,
-		"Your files are still there, but they do not sync until Lockstep starts.",
-		"Reason: "+api.ErrorText(cause),
-		"Correct that if you can, or else restart the computer. Then open Lockstep from the Start menu. "+
-			"If this message returns, send a picture of it to the person who set Lockstep up.")
+// askToStartAgain shows a message box with steps that need no terminal. The cause comes last, because it is written
+// for whoever runs Lockstep, and the person at this computer need not understand it.
+func askToStartAgain(cause error) desktop.Answer {
+	details := strings.TrimPrefix(api.ErrorText(cause), failedStartPrefix)
+	return desktop.AskRetry(failedStartTitle,
+		"Your files are still there, and you can keep working on them. They will sync once Lockstep starts.",
+		"Choose Retry. If this message returns, restart the computer. "+
+			"If that does not help, send a picture of this message to the person who set Lockstep up.",
+		"Details for that person: "+details)
 }
 
 func runLaunch(ctx context.Context, a *app, noBrowser bool) error {

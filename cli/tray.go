@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/cli/session"
 	"github.com/lockstep-sync/lockstep/cli/tray"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/desktop"
 )
 
 func newTrayCommand(a *app) *cobra.Command {
@@ -35,12 +36,16 @@ func runTray(ctx context.Context, a *app) error {
 		return err
 	}
 	start := func(ctx context.Context) error {
-		err := startForTray(ctx, a, home)
-		if err != nil && ctx.Err() == nil {
+		for {
+			err := startForTray(ctx, a, home)
+			if err == nil || ctx.Err() != nil {
+				return err
+			}
 			// The menu has closed, and has room for only a few words. They must do where there is no message box.
-			_ = alertFailedStart(err)
+			if askToStartAgain(err) != desktop.Retry {
+				return err
+			}
 		}
-		return err
 	}
 	err = tray.Run(ctx, tray.Options{Home: home, Start: start, Messages: a.out.Stderr})
 	if errors.Is(err, tray.ErrAlreadyShown) {

@@ -2,5 +2,5 @@
 
 package desktop
 
-// Alert returns false, because only Windows has a message box that needs no graphical library.
-func Alert(string, ...string) (wasShown bool) { return false }
+// AskRetry returns NotAsked, because only Windows has a message box that needs no graphical library.
+func AskRetry(string, ...string) Answer { return NotAsked }

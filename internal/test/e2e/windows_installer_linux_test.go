@@ -140,28 +140,49 @@ func (pc windowsPC) failToStart() {
 	must(pc.t, err)
 	must(pc.t, os.WriteFile(file, []byte("mistake = 1\n"), 0o600))
 	pc.run("start", "/unix", pc.path(windowsShortcut))
-	pc.closeFailureBox("wine-failed-launch")
+	pc.waitFailureBox("wine-failed-launch")
+	pc.answerFailureBox(cancelKey)
 	pc.d.useTrayMenu("attention", "wine-failed", "mousemove 80 37 click 1")
-	pc.closeFailureBox("wine-failed-start")
-
+	pc.waitFailureBox("wine-failed-start")
 	must(pc.t, os.WriteFile(file, config, 0o600))
-	pc.lockstep("launch", "--no-browser")
-	pc.checkSyncs("repaired")
+	pc.answerFailureBox(retryKey)
+	pc.checkSyncs("retried from the tray")
+
+	pc.lockstep("stop")
+	must(pc.t, os.WriteFile(file, []byte("mistake = 1\n"), 0o600))
+	pc.run("start", "/unix", pc.path(windowsShortcut))
+	pc.waitFailureBox("wine-failed-launch")
+	must(pc.t, os.WriteFile(file, config, 0o600))
+	pc.answerFailureBox(retryKey)
+	pc.checkSyncs("retried from the Start menu")
 	pc.quitTray()
 }
 
-func (pc windowsPC) closeFailureBox(screenshot string) {
+// The keys that choose the buttons of the box for a failed start.
+const retryKey, cancelKey = "Return", "Escape"
+
+func (pc windowsPC) findFailureBox() (window []byte, err error) {
+	return pc.d.command("xdotool", "search", "--onlyvisible", "--name", "Lockstep could not start").Output()
+}
+
+func (pc windowsPC) waitFailureBox(screenshot string) {
 	pc.t.Helper()
-	search := []string{"search", "--onlyvisible", "--name", "Lockstep could not start"}
-	pc.d.until("the message box", func() error { return pc.d.command("xdotool", search...).Run() })
+	pc.d.until("the message box", func() error {
+		_, err := pc.findFailureBox()
+		return err
+	})
 	pc.d.screenshot(screenshot)
+}
+
+func (pc windowsPC) answerFailureBox(key string) {
+	pc.t.Helper()
 	pc.d.until("the message box to close", func() error {
-		window, err := pc.d.command("xdotool", search...).Output()
+		window, err := pc.findFailureBox()
 		if err != nil {
 			return nil
 		}
 		// This fails if the box has just closed.
-		_ = pc.d.command("xdotool", "mousemove", "--window", lastLine(string(window)), "5", "5", "click", "1", "key", "Return").Run()
+		_ = pc.d.command("xdotool", "mousemove", "--window", lastLine(string(window)), "5", "5", "click", "1", "key", key).Run()
 		return errors.New("it is open")
 	})
 }
