@@ -21,6 +21,8 @@ func TestThinEvictsOldVersions(t *testing.T) {
 	ctx := testContext(t, 5*time.Minute)
 	c := startCluster(t, ctx, 3, withoutCheckpoints)
 	a, b, k := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	// The leader chooses two of the three nodes as keepers, and the third may evict old versions at any time.
+	lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=full")
 	const size, count = 600_000, 5 // Each version spans several chunks.
 	var all []string
 	for i := range count {
