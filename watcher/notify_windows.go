@@ -153,10 +153,23 @@ func (n *treeNotifier) forward(to sink) {
 		n.mu.Lock()
 		added := n.dirs[filepath.Dir(e.name)]
 		n.mu.Unlock()
-		if added {
-			to.event(e)
+		if !added {
+			continue
+		}
+		isNewFile := e.op == opCreate && isFile(e.name)
+		to.event(e)
+		if isNewFile {
+			// Without a write after it, the loop would open the new entry at once to see if it is a directory.
+			// A program that saves twice in a row, by moving a new file over the old one, would be denied access.
+			to.event(event{e.name, opWrite})
 		}
 	}
+}
+
+// isFile reports whether path exists and is not a directory. It does not open the file.
+func isFile(path string) bool {
+	attributes, err := windows.GetFileAttributes(windows.StringToUTF16Ptr(path))
+	return err == nil && attributes&windows.FILE_ATTRIBUTE_DIRECTORY == 0
 }
 
 // longPath returns the absolute path of an event, which may use 8.3 names.
