@@ -99,17 +99,46 @@ func (f fixture) isPacked(r local.Row) bool {
 	return n == 0
 }
 
+// changeWhileWaiting adds the file "a", and calls change while the packer waits for a peer. It returns the file's
+// original row once the packer has nothing left to do.
+func (f fixture) changeWhileWaiting(change func(fixture, local.Row)) local.Row {
+	row, calls := f.add("a"), 0
+	ctx, cancel := context.WithCancel(f.t.Context())
+	defer cancel()
+	var p *content.Packer
+	p = content.NewPacker(f.ws, do, false, func() content.Upload {
+		if calls++; calls == 2 { // The packer is waiting for a peer.
+			if f.isPacked(row) || p.PendingBytes() != row.Size {
+				f.t.Error("the file is not pending")
+			}
+			change(f, row)
+			go func() {
+				for p.PendingBytes() > 0 {
+					time.Sleep(time.Millisecond)
+				}
+				cancel()
+			}()
+		}
+		return content.Upload{Behind: calls <= 2}
+	})
+	f.check(p.Run(ctx))
+	return row
+}
+
+// remove deletes the file of r, and records that as the engine does.
+func (f fixture) remove(r local.Row) {
+	f.check(os.Remove(f.path(r.Name)))
+	f.update(r, local.Row{})
+	b := f.ws.Local.NewBatch()
+	f.ws.DropFile(b, r.File)
+	f.check(b.Commit(false))
+}
+
 func TestPackerFollowsWaitingFile(t *testing.T) {
 	for name, change := range map[string]func(fixture, local.Row){
 		"unchanged":   func(fixture, local.Row) {},
 		"overwritten": func(f fixture, _ local.Row) { f.write("a", "other") },
-		"removed": func(f fixture, r local.Row) {
-			f.check(os.Remove(f.path("a")))
-			f.update(r, local.Row{})
-			b := f.ws.Local.NewBatch()
-			f.ws.DropFile(b, r.File)
-			f.check(b.Commit(false))
-		},
+		"removed":     fixture.remove,
 		"moved and redirected": func(f fixture, r local.Row) {
 			f.check(os.Rename(f.path("a"), f.path("b")))
 			moved := r
@@ -122,30 +151,9 @@ func TestPackerFollowsWaitingFile(t *testing.T) {
 				t.Skip("Windows lacks a handle that keeps a removed file readable without making other programs' saves fail")
 			}
 			f := newFixture(t)
-			row, calls := f.add("a"), 0
-			ctx, cancel := context.WithCancel(t.Context())
-			defer cancel()
-			var p *content.Packer
-			p = content.NewPacker(f.ws, do, false, func() content.Upload {
-				if calls++; calls == 2 { // The packer is waiting for a peer.
-					if f.isPacked(row) || p.PendingBytes() != row.Size {
-						t.Error("the file is not pending")
-					}
-					change(f, row)
-					go func() {
-						for p.PendingBytes() > 0 {
-							time.Sleep(time.Millisecond)
-						}
-						cancel()
-					}()
-				}
-				return content.Upload{Behind: calls <= 2}
-			})
-			f.check(p.Run(ctx))
-			wantPacked := name != "overwritten"
-			packed := f.isPacked(row)
-			flag := f.ws.Local.Tree(f.ws.ID).ByInode(row.Stat.Ino).Unpacked
-			if packed != wantPacked || flag == wantPacked {
+			row := f.changeWhileWaiting(change)
+			want := name != "overwritten"
+			if packed, flag := f.isPacked(row), f.ws.Local.Tree(f.ws.ID).ByInode(row.Stat.Ino).Unpacked; packed != want || flag == want {
 				t.Errorf("packed = %v, Row.Unpacked = %v", packed, flag)
 			}
 		})
