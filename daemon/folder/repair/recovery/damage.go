@@ -122,6 +122,7 @@ const sectorSize = 512
 const pageSize = 4096
 
 // looksDamaged reports whether a file is empty, ends with a whole page or ends in zeros, unlike its recorded version.
+// Zeros count if they fill the last sector, or are all that was added to the recorded version.
 func looksDamaged(ctx context.Context, ws *workspace.Workspace, f vfs.FS, s sighting, r local.Row) bool {
 	if r.Kind != entry.File || s.stat.Size == 0 {
 		return r.Size > 0
@@ -129,7 +130,7 @@ func looksDamaged(ctx context.Context, ws *workspace.Workspace, f vfs.FS, s sigh
 	if s.stat.Size%pageSize == 0 && r.Size%pageSize != 0 {
 		return true
 	}
-	if !fileEndsInZeros(f, s) {
+	if !fileEndsInZeros(f, s) && !grewByZeros(f, s, r) {
 		return false
 	}
 	var last chunks.Row
@@ -196,6 +197,31 @@ func hasGap(data []byte, offset int64) bool {
 func fileEndsInZeros(f vfs.FS, s sighting) bool {
 	tail, ok := readTail(f, s, sectorSize)
 	return ok && endsInZeros(tail, s.stat.Size)
+}
+
+// grewByZeros reports whether a file consists of its recorded version and a few zeros. That is what remains of a short
+// append if the disk got the new size, but not the new last sector. fileEndsInZeros misses it, because that sector still
+// starts with the old content. The result is false if the file cannot be read.
+func grewByZeros(f vfs.FS, s sighting, r local.Row) bool {
+	added := s.stat.Size - r.Size
+	if added <= 0 || added >= sectorSize {
+		return false
+	}
+	tail, ok := readTail(f, s, added)
+	if !ok || !bytes.Equal(tail, make([]byte, added)) {
+		return false
+	}
+	// The zeros alone prove nothing: an intact zip file, and so an Office document, always ends in a few.
+	h, err := f.Open(s.path)
+	if err != nil {
+		return false
+	}
+	defer h.Close()
+	hash := blake3.New()
+	if _, err := io.CopyN(hash, h, r.Size); err != nil {
+		return false
+	}
+	return id.Digest(hash.Sum(nil)) == r.Hash
 }
 
 // readTail returns at most size bytes from the end of a file, and reports whether it could read them.

@@ -301,6 +301,28 @@ func TestFileThatWasCutShortWaitsForUser(t *testing.T) {
 	})
 }
 
+// The disk has got the new size of a file that a save made a little longer, but still has its old last sector.
+func TestFileThatGrewByZerosWaitsForUser(t *testing.T) {
+	withFolder(t, "byOne=old byFive=old intact=old zip=old\x00\x00", func(t *testing.T, f *folder) {
+		f.Edit("write byOne=old\x00 byFive=old\x00\x00\x00\x00\x00 intact=older\x00 zip=news\x00\x00")
+		f.Edit("fsync byOne; fsync byFive; fsync intact; fsync zip")
+		f.crash(memfs.PowerLoss, 0)
+		f.start("second boot")
+		held := f.Ingester.Status().LocalOnly
+		for _, name := range []id.Path{"byOne", "byFive"} {
+			if !held[name].Is(reason.ZerosAfterPowerLoss) {
+				t.Errorf("%s is held for the reason %v", name, held[name])
+			}
+		}
+		// Some formats, such as zip, always end in a few zeros.
+		for _, name := range []id.Path{"intact", "zip"} {
+			if cause := held[name]; cause != nil {
+				t.Errorf("%s got new content, but is held: %v", name, cause)
+			}
+		}
+	})
+}
+
 // The disk has got the last page of a save that the daemon never saw, but not one before it.
 func TestFileWithUnwrittenPageWaitsForUser(t *testing.T) {
 	start := strings.Repeat("x", 5000)
