@@ -54,10 +54,10 @@ func (r *personRights) limitBytes() (int64, error) {
 
 func newPersonAddCommand(a *app) *cobra.Command {
 	var rights personRights
-	var own string
+	var own, device string
 	cmd := &cobra.Command{
 		Use:   "add NAME",
-		Short: "Add a person, and show a code for their phone",
+		Short: "Add a person, and show a code for their first device",
 		Long: `Create a folder that is named after the person, and show a QR code for their
 first device. Your server stores that folder, and syncs it to no directory.
 
@@ -70,7 +70,7 @@ files.
 
 To get a phone for yourself, add yourself with --own and one of your folders.`,
 		Example: `  lockstep person add Sam --write family --read music
-  lockstep person add Kim --read family --limit 100GB
+  lockstep person add Kim --read family --limit 100GB --device laptop
   lockstep person add Alex --own docs --write family,music`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -78,12 +78,14 @@ To get a phone for yourself, add yourself with --own and one of your folders.`,
 			if err != nil {
 				return err
 			}
-			r := api.PersonAddRequest{Name: args[0], Own: own, Folders: deviceFolders(rights.read, rights.write), Limit: limit}
+			folders := deviceFolders(rights.read, rights.write)
+			r := api.PersonAddRequest{Name: args[0], Own: own, Folders: folders, Limit: limit, Device: device}
 			return runPersonAdd(cmd.Context(), a, r)
 		},
 	}
 	rights.addFlags(cmd)
 	cmd.Flags().StringVar(&own, "own", "", "make the existing `FOLDER` their own, instead of a new one")
+	cmd.Flags().StringVar(&device, "device", "", "call their first device `NAME`, instead of "+api.DefaultFirstDevice)
 	return cmd
 }
 

@@ -35,8 +35,8 @@ var (
 	})
 )
 
-// FirstDevice is the name of the device for which OpPersonAdd makes a code.
-const FirstDevice = "phone"
+// DefaultFirstDevice is what OpPersonAdd calls a person's first device if the request does not name it.
+const DefaultFirstDevice = "phone"
 
 // Person describes someone who uses some of the folders through their devices, without having a machine.
 type Person struct {
@@ -78,6 +78,8 @@ type PersonAddRequest struct {
 	Folders []DeviceFolder `json:"folders,omitempty"`
 	// Limit is as in Person.
 	Limit int64 `json:"limit,omitempty"`
+	// Device names their first device, which gets a code. If it is empty, the name is "phone".
+	Device string `json:"device,omitempty"`
 }
 
 // AddedPerson is a new person.

@@ -4190,6 +4190,9 @@ components:
     PersonAddRequest:
       additionalProperties: false
       properties:
+        device:
+          type: string
+          x-omitempty: true
         folders:
           items:
             $ref: "#/components/schemas/DeviceFolder"

@@ -58,6 +58,6 @@ var (
 	PersonHasNoCode = define1("person_has_no_code", text("person"), Message{
 		Text: "there is no code for their first device yet, because none of your machines serves your files to browsers",
 		Advice: "on the server, run `lockstep public on HOST`, or `lockstep public on --lan` for your home network only; " +
-			"then run `lockstep device add phone --person {person:plain}`",
+			"then run `lockstep device add NAME --person {person:plain}`, with a NAME such as phone or laptop",
 	})
 )

@@ -51,6 +51,10 @@ func (p People) Add(ctx context.Context, r api.PersonAddRequest) (none api.Added
 	if err != nil {
 		return none, err
 	}
+	device := cmp.Or(r.Device, api.DefaultFirstDevice)
+	if err := sharename.Check(device); err != nil {
+		return none, reason.Errorf(reason.InvalidRequest(), "%s: their device has an invalid %w", action, err)
+	}
 	if add.Folder.IsZero() {
 		if add.Folder, err = p.opts.CreateFolder(ctx, add.Name, directoryFor(add.Label)); err != nil {
 			return none, fmt.Errorf("%s: create their folder: %w", action, err)
@@ -65,7 +69,7 @@ func (p People) Add(ctx context.Context, r api.PersonAddRequest) (none api.Added
 			return none, err
 		}
 	}
-	return p.welcome(ctx, person)
+	return p.welcome(ctx, person, device)
 }
 
 // plan checks a request, and returns the command that adds the person. Its Folder is zero if they need a new one.
@@ -211,9 +215,9 @@ func freeMountName(v *meta.View, person meta.Share, has []meta.Share, title stri
 }
 
 // welcome makes the code for a new person's first device, and says what the owner has yet to set up.
-func (p People) welcome(ctx context.Context, person meta.Share) (added api.AddedPerson, _ error) {
+func (p People) welcome(ctx context.Context, person meta.Share, device string) (added api.AddedPerson, _ error) {
 	var notes api.Serving
-	pairing, err := p.shares.addToPerson(ctx, person, command.ShareID{}, api.DeviceAddRequest{Name: api.FirstDevice})
+	pairing, err := p.shares.addToPerson(ctx, person, command.ShareID{}, api.DeviceAddRequest{Name: device})
 	failure, hasReason := errors.AsType[*reason.Error](err)
 	switch {
 	case hasReason && failure.Reason.Is(reason.NoTrustedSite):

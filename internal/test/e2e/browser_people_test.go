@@ -112,9 +112,13 @@ func TestBrowserAdministersPeople(t *testing.T) {
 	u.audit("people-kept")
 	u.click("Give back Sam")
 	u.see("which was kept for sam")
+	u.fill("What will they use first?", "computer")
 	u.click("Add")
+	u.see("’s computer")
 	u.shownCode()
+	desktop.expectWords(0, "device ls", "sam.computer")
 	u.seeNo("Kept for sam")
+	desktop.expectWords(0, "person add kim --device laptop --json", "kim.laptop")
 }
 
 // The owner adds Sam on a laptop, which is not the server, and later removes that laptop.

@@ -197,7 +197,7 @@ export function PairDialog(props) {
     onValue=${setName}
   />`;
   function details() {
-    if (owner === NEW_PERSON) return html`<p>Next, add the person. They get a code for their phone.</p>`;
+    if (owner === NEW_PERSON) return html`<p>Next, add the person. They get a code for their first device.</p>`;
     if (owner === NO_PERSON) {
       return html`${nameField}
         <p>Choose its folders. It sees their old versions and deleted files too.</p>

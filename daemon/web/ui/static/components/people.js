@@ -48,6 +48,9 @@ const OtherFolders = (props) =>
     </div>
     <${RightsFields} ...${props} />`;
 
+// The choices for a person's first device. The key becomes its name.
+const FIRST_DEVICES = { phone: "A phone", tablet: "A tablet", computer: "A computer" };
+
 /**
  * AddPersonDialog starts with the given name and own folder, if there are any.
  * @param {{name?: string, own?: string}} props
@@ -57,6 +60,7 @@ export function AddPersonDialog(props) {
   const [chosenOwn, setOwn] = useState(props.own ?? "");
   const [rights, setRights] = useState(/** @type {Rights} */ (new Map()));
   const [limit, setLimit] = useState("");
+  const [device, setDevice] = useState("phone");
   const plan = useFreeFolders();
   const members = useStore(live).status?.cluster.nodes ?? [];
   if (!members.some(({ server }) => server)) return html`<${ServerDialog} members=${members} />`;
@@ -66,15 +70,16 @@ export function AddPersonDialog(props) {
   const own = unshared.some((folder) => folder.name === chosenOwn) ? chosenOwn : "";
   async function add() {
     const others = foldersOf(rights).filter((folder) => folder.name !== own);
-    const added = await call("person/add", { name, own, folders: others, limit: fromGB(limit) });
+    const added = await call("person/add", { name, own, folders: others, limit: fromGB(limit), device });
     refresh();
-    openDialog(WelcomeDialog, { added });
+    openDialog(WelcomeDialog, { added, device });
     return false;
   }
   const givable = folders.filter((folder) => folder.name !== own && !folder.private_to);
   const owns = Object.fromEntries(unshared.map((folder) => [folder.name, describeAsOwn(folder)]));
   const form = () =>
     html`<${Field} label="Name" placeholder="Sam" required value=${name} onValue=${setName} />
+      <${Field} label="What will they use first?" options=${FIRST_DEVICES} value=${device} onValue=${setDevice} />
       <${Field}
         label="Their own folder"
         options=${{ "": "A new one, named after them", ...owns }}
@@ -97,25 +102,24 @@ const describeAsOwn = (folder) =>
 
 /**
  * WelcomeDialog shows the code for a new person's first device, and then asks for a backup if there is none.
- * @param {{added: Api.AddedPerson}} props
+ * @param {{added: Api.AddedPerson, device: string}} props
  */
-function WelcomeDialog({ added }) {
+function WelcomeDialog({ added, device }) {
   const [pairing, setPairing] = useState(added.pairing);
-  const device = { person: added.name, name: "phone" };
-  const renew = async () => setPairing(await call("device/add", device));
-  const turnOn = () => openDialog(PublicDialog, { next: () => renewIn(added) });
+  const renew = async () => setPairing(await call("device/add", { person: added.name, name: device }));
+  const turnOn = () => openDialog(PublicDialog, { next: () => renewIn(added, device) });
   const lacksBackup = added.warnings?.some(({ cause }) => cause?.code === "own_folder_not_backed_up");
   function askForBackup() {
     openDialog(BackupDialog, { person: added });
     return false;
   }
-  const title = `Pair ${nameOf(added)}’s phone`;
+  const title = `Pair ${nameOf(added)}’s ${device}`;
   const shared = added.warnings?.find(({ cause }) => cause?.code === "own_folder_is_shared");
   const sharing = html`<a class="button" href=${folderURL(added.own.name, "sharing")}>Review shares</a>`;
   const stillShared =
     shared && html`<${Notice} tone="warn" actions=${sharing}><${Sentence} text=${shared.message} /><//>`;
   if (!pairing)
-    return html`<${NoSiteDialog} title=${title} next=${() => renewIn(added)}>
+    return html`<${NoSiteDialog} title=${title} next=${() => renewIn(added, device)}>
       ${stillShared}
       <p>${nameOf(added)} is added, but has no code yet.</p>
     <//>`;
@@ -128,14 +132,15 @@ function WelcomeDialog({ added }) {
 /**
  * renewIn goes back to WelcomeDialog with a new code. If there can be none, PairDialog says why.
  * @param {Api.AddedPerson} added
+ * @param {string} device
  */
-async function renewIn(added) {
-  const device = { person: added.name, name: "phone" };
+async function renewIn(added, device) {
+  const request = { person: added.name, name: device };
   try {
-    const pairing = await call("device/add", device);
-    openDialog(WelcomeDialog, { added: { ...added, pairing } });
+    const pairing = await call("device/add", request);
+    openDialog(WelcomeDialog, { added: { ...added, pairing }, device });
   } catch {
-    openDialog(PairDialog, device);
+    openDialog(PairDialog, request);
   }
 }
 
