@@ -258,7 +258,7 @@ func printOtherSuspects(ctx context.Context, w io.Writer, svc api.Service, lost 
 
 func printDevices(w io.Writer, devices []api.Device, titles folderTitles) error {
 	if len(devices) == 0 {
-		_, err := fmt.Fprintln(w, "you have no devices; pair a phone with `lockstep device add NAME`")
+		_, err := fmt.Fprintln(w, "you have no devices; pair one with `lockstep device add NAME --person PERSON`")
 		return err
 	}
 	var advice strings.Builder

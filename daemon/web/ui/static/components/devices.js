@@ -2,6 +2,7 @@
 import { call } from "../lib/api.js";
 import { count, dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
+import { browserIcon } from "../lib/person.js";
 import { titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
@@ -74,7 +75,7 @@ export function DeviceRow({ device, changed }) {
   }
   const revoke = () => openDialog(RevokeDialog, { device, changed });
   return html`<li>
-    <span class="tile neutral"><${Icon} name=${app ? "refresh-cw" : "smartphone"} /></span>
+    <span class="tile neutral"><${Icon} name=${app ? "refresh-cw" : browserIcon(device)} /></span>
     <div class="grow">
       <div class="inline">
         <${ShareName} ...${device} />
@@ -291,7 +292,7 @@ export function Code({ pairing, renew, turnOn }) {
   }
   if (!device.pair_by) return html`<p role="status"><strong>${device.label ?? device.name}</strong> is paired.</p>`;
   return html`<${QRCode} text=${pairing.url} alt="QR code that pairs the device" />
-    <p>Scan this with its camera. Or open <strong>${pairing.served_by?.url}</strong> there, and type:</p>
+    <p>Scan this with its camera. On a computer, open <strong>${pairing.served_by?.url}</strong> and type:</p>
     <${Command} text=${pairing.code} />
     <p class="muted">It works once, until ${dateTime(device.pair_by)}, for whoever has it.</p>
     <${SiteNotes} pairing=${pairing} turnOn=${turnOn} />`;

@@ -116,3 +116,12 @@ export function activityOf({ code, nodes, detail = "", folder, count: links = 1 
  * @param {string} app
  */
 export const suggestedName = (app) => app.replace(/\s*\(.*$/, "").slice(0, 30) || "Computer";
+
+/**
+ * browserIcon guesses from its name whether a paired browser runs on a computer. The server does not record that.
+ * @param {Api.Device} device
+ */
+export function browserIcon({ name, label }) {
+  const isComputer = /\b(computer|laptop|desktop|pc|mac|macbook)\b/i.test(label ?? name);
+  return isComputer ? "laptop" : "smartphone";
+}

@@ -34,7 +34,9 @@ export function Activity({ status }) {
     ${alerts.map((alert) => html`<${Row} key=${alert.id} ...${alert} names=${names} />`)}
     ${notices.map((notice) => html`<${Row} ...${notice} />`)}
   </ul>`;
-  const none = html`<${Empty} icon="info" title="Nothing new">New links, devices and recoveries appear here.<//>`;
+  const none = html`<${Empty} icon="info" title="Nothing new"
+    >Recoveries appear here, and so do links and devices that were added elsewhere.<//
+  >`;
   return html`<${PageHeader}
       title="Activity"
       subtitle="What has happened in the last week, apart from changes to files."

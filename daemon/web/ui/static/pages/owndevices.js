@@ -11,7 +11,7 @@ import { DraftWarning, forgetWork } from "../components/shell.js";
 import { call, signOut } from "../lib/api.js";
 import { ago, briefTime, clock } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
-import { deviceTitle } from "../lib/person.js";
+import { browserIcon, deviceTitle } from "../lib/person.js";
 import { refresh, refreshes } from "../lib/session.js";
 import { html, useEffect, useState } from "../lib/view.js";
 import { LinkRow } from "./ownlinks.js";
@@ -81,7 +81,9 @@ function DeviceRow({ device, all }) {
   const isPaused = device.state === "suspended";
   const remove = () => openDialog(current ? RemoveThisDialog : RemoveDialog, { device, all });
   return html`<li>
-    <span class="tile ${current ? "info" : "neutral"}"><${Icon} name=${app ? "hard-drive" : "smartphone"} /></span>
+    <span class="tile ${current ? "info" : "neutral"}"
+      ><${Icon} name=${app ? "hard-drive" : browserIcon(device)}
+    /></span>
     <div class="grow">
       <div class="inline">
         <span class="title">${title}</span>
