@@ -93,7 +93,7 @@ func (b *browser) choosePublicName(ca *authority) {
 	b.click("Choose a name…")
 	b.planSite(ca)
 	b.click("Next", "I accept these terms", "Turn on")
-	b.see("Phones can connect")
+	b.see("Devices can connect")
 	b.click("Close", "Finish")
 	b.seeNo("Step 4 of 4")
 }

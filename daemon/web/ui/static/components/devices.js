@@ -36,7 +36,7 @@ export function DevicesCard() {
   function rows({ devices }) {
     if (!devices?.length)
       return html`<p class="padded muted">
-        A paired phone or tablet opens the folders that you choose in its browser.
+        A paired phone, tablet or computer opens the folders that you choose in its browser.
       </p>`;
     return html`<ul class="rows">
         ${devices.map((device) => html`<${DeviceRow} key=${device.name} device=${device} changed=${changed} />`)}
@@ -240,7 +240,7 @@ export function NoSiteDialog({ title, next, children }) {
   const { status } = useStore(live);
   const server = status && otherServer(status);
   function turnOnHere() {
-    openDialog(PublicDialog, { next, atHome: true, purpose: "phones" });
+    openDialog(PublicDialog, { next, atHome: true, purpose: "devices" });
     return false;
   }
   async function checkServer() {
@@ -248,20 +248,20 @@ export function NoSiteDialog({ title, next, children }) {
       await call("device/add", { dry_run: true });
     } catch (error) {
       const isStillOff = /** @type {Failure} */ (error).cause?.code === "no_trusted_site";
-      throw isStillOff ? new Error(`Phones cannot connect to ${server?.name} yet`) : error;
+      throw isStillOff ? new Error(`Devices cannot connect to ${server?.name} yet`) : error;
     }
     await next();
     return false;
   }
   const need = html`${children}
-    <p>Pairing needs a machine that serves your files to phones and browsers. None does yet.</p>`;
+    <p>Pairing needs a machine that serves your files to phones and computers. None does yet.</p>`;
   if (!server)
-    return html`<${Dialog} title=${title} cancel="Close" submit="Let phones connect" action=${turnOnHere}>${need}<//>`;
+    return html`<${Dialog} title=${title} cancel="Close" submit="Let devices connect" action=${turnOnHere}>${need}<//>`;
   return html`<${Dialog} title=${title} cancel="Close" submit="I have done that" action=${checkServer}>
     ${need}
     <p>
       Turn that on at your server, <strong>${server.name}</strong>. Open Lockstep there, and choose${" "}
-      <strong>Machines › Pair a device › Let phones connect</strong>. If it has no screen, run this on it:
+      <strong>Machines › Pair a device › Let devices connect</strong>. If it has no screen, run this on it:
     </p>
     <${Command} text="lockstep public on --lan" />
   <//>`;

@@ -37,16 +37,16 @@ const steps = [
   },
   {
     title: "Add the people in your home",
-    text: "Each gets a private folder for their phone and browser. You can pair their phones after the next step.",
+    text: "Each gets a private folder, which they open on their phone or computer.",
     page: "people",
     isDone: async () => (await call("people")).people?.length,
   },
   {
     title: "Give this server a public name",
-    text: "Phones and links then work from anywhere. This page stays on your home network.",
+    text: "Their devices and your links then work from anywhere. This page stays on your home network.",
     page: "people",
     isDone: ({ node }) => node.public && node.public.mode !== "lan",
-    button: html`<${Button} icon="link" action=${() => openDialog(PublicDialog, { purpose: "phones" })}
+    button: html`<${Button} icon="link" action=${() => openDialog(PublicDialog, { purpose: "devices" })}
       >Choose a name…<//
     >`,
   },

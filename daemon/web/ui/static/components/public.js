@@ -23,7 +23,7 @@ const ways = {
   proxy: "Advanced: own proxy",
 };
 
-// One site serves both links and phones. PublicDialog speaks of the one that the user came for.
+// One site serves both links and devices. PublicDialog speaks of the one that the user came for.
 const purposes = {
   links: {
     title: "Turn on links",
@@ -32,11 +32,11 @@ const purposes = {
     where: "Where should links open?",
     done: "Links are on",
   },
-  phones: {
-    title: "Let phones connect",
-    intro: "Phones and browsers will connect to this machine while it is on. Only those that you pair see their files.",
+  devices: {
+    title: "Let devices connect",
+    intro: "Phones and computers will connect to this machine while it is on. Only those that you pair see any files.",
     where: "Where should they work?",
-    done: "Phones can connect",
+    done: "Devices can connect",
   },
 };
 
