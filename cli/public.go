@@ -168,6 +168,7 @@ func (c *publicOnCommand) run(ctx context.Context) (err error) {
 	}
 	if !c.app.out.JSON {
 		fmt.Fprint(c.app.out.Stdout, "\nTo make a link: lockstep share link PATH\n")
+		fmt.Fprint(c.app.out.Stdout, "To let someone open their files: lockstep person add NAME\n")
 	}
 	if err := c.offerServer(ctx); err != nil {
 		return fmt.Errorf("links are served, but this machine was not made a server: %w", err)
