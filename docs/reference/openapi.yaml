@@ -4768,6 +4768,9 @@ components:
         detail:
           type: string
           x-omitempty: true
+        device:
+          type: string
+          x-omitempty: true
         folder:
           type: string
           x-omitempty: true

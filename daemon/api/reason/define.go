@@ -119,6 +119,7 @@ var (
 	title      = field("title", func(r *Reason, v string) { r.Title = v })
 	path       = field("path", func(r *Reason, v string) { r.Path = v })
 	nodes      = field("nodes", func(r *Reason, v []string) { r.Nodes = v })
+	device     = field("device", func(r *Reason, v string) { r.Device = v })
 	count      = field("count", func(r *Reason, v int) { r.Count = v })
 	total      = field("total", func(r *Reason, v int) { r.Total = v })
 	revision   = field("revision", func(r *Reason, v uint64) { r.Revision = v })

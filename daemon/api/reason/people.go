@@ -55,9 +55,9 @@ var (
 		Text:   "the folder {folder} is not private yet, because it is still shared with {names}",
 		Advice: "end each that should not see it with `lockstep share rm {folder} NAME`",
 	})
-	PersonHasNoCode = define1("person_has_no_code", text("person"), Message{
+	PersonHasNoCode = define2("person_has_no_code", text("person"), device, Message{
 		Text: "there is no code for their first device yet, because none of your machines serves your files to browsers",
 		Advice: "on the server, run `lockstep public on HOST`, or `lockstep public on --lan` for your home network only; " +
-			"then run `lockstep device add NAME --person {person:plain}`, with a NAME such as phone or laptop",
+			"then run `lockstep device add {device} --person {person:plain}`",
 	})
 )

@@ -34,6 +34,7 @@ type Reason struct {
 	Title      string    `json:"title,omitempty"`  // Folder as people write it, if that is known and differs
 	Path       string    `json:"path,omitempty"`   // for display only: JSON does not preserve invalid UTF-8
 	Nodes      []string  `json:"nodes,omitempty"`  // node names
+	Device     string    `json:"device,omitempty"` // the name of a person's device
 	Count      int       `json:"count,omitempty"`
 	Total      int       `json:"total,omitempty"` // the whole of which Count is a part
 	Revision   uint64    `json:"revision,omitempty"`

@@ -188,6 +188,8 @@ func fill(template string, r *reason.Reason, folder string) string {
 			return shell.Quote(r.Path)
 		case "{nodes}":
 			return Nodes(r.Nodes)
+		case "{device}": // only for command, which does the quoting
+			return r.Device
 		case "{author}":
 			return author(r)
 		case "{maker}":

@@ -221,7 +221,7 @@ func (p People) welcome(ctx context.Context, person meta.Share, device string) (
 	failure, hasReason := errors.AsType[*reason.Error](err)
 	switch {
 	case hasReason && failure.Reason.Is(reason.NoTrustedSite):
-		notes.Warn(reason.PersonHasNoCode(person.Name))
+		notes.Warn(reason.PersonHasNoCode(person.Name, device))
 	case err != nil:
 		return added, fmt.Errorf("%s was added, but got no code for a device: %w", person.Name, err)
 	default:
