@@ -96,7 +96,7 @@ func TestPlaceholdersMatchParameters(t *testing.T) {
 
 func TestEveryCommandIsSafeWithHostileNames(t *testing.T) {
 	for _, name := range shelltest.HostileNames {
-		r := &reason.Reason{Folder: name, Title: name, Path: name, Detail: name, Nodes: []string{name}}
+		r := &reason.Reason{Folder: name, Title: name, Path: name, Device: name, Detail: name, Nodes: []string{name}}
 		var lines []string
 		var placeholders []int
 		for _, code := range reason.Codes() {
@@ -114,13 +114,13 @@ func TestEveryCommandIsSafeWithHostileNames(t *testing.T) {
 	}
 }
 
-var namePlaceholder = regexp.MustCompile(`\{(folder|path|detail|nodes)\b`)
+var namePlaceholder = regexp.MustCompile(`\{(folder|path|device|detail|nodes)\b`)
 
 // The web interface makes a button of whatever stands between backticks.
 func TestNamesCannotPoseAsCommands(t *testing.T) {
 	const forged = "`lockstep forged`"
 	for _, code := range reason.Codes() {
-		r := &reason.Reason{Code: code, Path: forged, Detail: "open " + forged + ": permission denied"}
+		r := &reason.Reason{Code: code, Path: forged, Device: forged, Detail: "open " + forged + ": permission denied"}
 		if m, _ := code.Message(); strings.Contains(m.Text+m.Advice, "{detail:worded}") {
 			r.Detail = ""
 		}

@@ -156,7 +156,7 @@ func TestBrowserAdministersDevices(t *testing.T) {
 	u.seeNo("Not paired yet")
 	u.audit("device-list")
 	u.click("Revoke sams-phone", "Revoke")
-	u.see("A paired phone or tablet opens")
+	u.see("A paired phone, tablet or computer opens")
 
 	laptop.expectWords(0, "device add tablet --read "+folderName)
 	laptop.expectWords(0, "share link --name kept "+folderName+":")
