@@ -24,6 +24,9 @@ var trayColors = map[string]color.RGBA{
 	"attention": {0xfb, 0xab, 0x18, 0xff},
 }
 
+// minBadgePixels tells a badge from the traces of an earlier one, over which Wine draws a new icon.
+const minBadgePixels = 8
+
 // waitTrayIcon waits until the screen shows the icon of a state, and returns a point in it.
 func (d *testDesktop) waitTrayIcon(state string) (at image.Point) {
 	d.t.Helper()
@@ -31,15 +34,19 @@ func (d *testDesktop) waitTrayIcon(state string) (at image.Point) {
 	near := func(a, b uint8) bool { return max(a, b)-min(a, b) <= 3 }
 	d.until("the icon for "+state, func() error {
 		screen := d.screen()
+		var badge []image.Point
 		for y := range screen.Rect.Dy() {
 			for x := range screen.Rect.Dx() {
 				if got := screen.RGBAAt(x, y); near(got.R, want.R) && near(got.G, want.G) && near(got.B, want.B) {
-					at = image.Pt(x, y)
-					return nil
+					badge = append(badge, image.Pt(x, y))
 				}
 			}
 		}
-		return errors.New("it is not on the screen")
+		if len(badge) < minBadgePixels {
+			return fmt.Errorf("only %d pixels have its color", len(badge))
+		}
+		at = badge[0]
+		return nil
 	})
 	return at
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"image"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -112,15 +113,46 @@ func (pc windowsPC) useTray() {
 	pc.waitProcesses(trayProcess, 1)
 
 	pc.t.Log("Its menu pauses, resumes, starts Lockstep and quits")
-	const chooseFirst = "mousemove 80 37 click 1"
-	pc.d.useTrayMenu("synced", "wine-synced", chooseFirst)
-	pc.d.useTrayMenu("paused", "wine-paused", chooseFirst)
+	pc.chooseFirstInTray("synced", "wine-synced")
+	pc.chooseFirstInTray("paused", "wine-paused")
 	pc.d.waitTrayIcon("synced")
 	pc.lockstep("stop")
 	pc.waitProcesses(anyProcess, 1) // Only the tray is left, so nothing can undo the stop.
-	pc.d.useTrayMenu("attention", "wine-stopped", chooseFirst)
+	pc.chooseFirstInTray("attention", "wine-stopped")
 	pc.checkSyncs("started")
 	pc.quitTray()
+}
+
+// firstInTrayMenu lies within the label of the line that follows the menu's headline.
+var firstInTrayMenu = image.Rect(40, 33, 100, 41)
+
+// chooseFirstInTray waits until the line after the menu's headline can be chosen, and clicks it once.
+//
+// The icon alone does not tell. A daemon that is stopping can be "Not responding" for a few seconds, with the same icon
+// as "Not running", and that line then has the error. A menu does not change while it is open, so this opens it again.
+func (pc windowsPC) chooseFirstInTray(state, screenshot string) {
+	pc.t.Helper()
+	pc.d.until("a choice in the menu", func() error {
+		pc.d.openTrayMenu(state, screenshot)
+		if hasBlackText(pc.d.screen(), firstInTrayMenu) {
+			return nil
+		}
+		pc.d.closeTrayMenu("mousemove 900 700 click 1") // Wine's menu gets no keys.
+		return errors.New("its first line is grayed out")
+	})
+	pc.d.closeTrayMenu("mousemove 80 37 click 1")
+}
+
+// hasBlackText reports whether an area has a pixel that is darker than any of grayed-out text.
+func hasBlackText(screen *image.RGBA, area image.Rectangle) bool {
+	for y := area.Min.Y; y < area.Max.Y; y++ {
+		for x := area.Min.X; x < area.Max.X; x++ {
+			if screen.RGBAAt(x, y).G < 0x50 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (pc windowsPC) quitTray() {
@@ -142,7 +174,7 @@ func (pc windowsPC) failToStart() {
 	pc.run("start", "/unix", pc.path(windowsShortcut))
 	pc.waitFailureBox("wine-failed-launch")
 	pc.answerFailureBox(cancelKey)
-	pc.d.useTrayMenu("attention", "wine-failed", "mousemove 80 37 click 1")
+	pc.chooseFirstInTray("attention", "wine-failed")
 	pc.waitFailureBox("wine-failed-start")
 	must(pc.t, os.WriteFile(file, config, 0o600))
 	pc.answerFailureBox(retryKey)
