@@ -10,6 +10,11 @@ import pyatspi
 verb, text = sys.argv[1:]
 labels = []
 
+# On connecting, pyatspi asks each program for all its objects, which takes Nemo many seconds in a huge directory.
+# If this script gave up before that, the requests of its next runs would pile up, and Nemo would never answer.
+TIMEOUT_MS = 5 * 60 * 1000
+pyatspi.setTimeout(TIMEOUT_MS, TIMEOUT_MS)
+
 
 def search(node, in_dialog):
     role = node.getRoleName()
