@@ -25,10 +25,9 @@ readonly GATE_TESTS=(
 )
 
 # The concurrent packages that .ci/run tests with the race detector. .ci/soak covers the others.
-# The scenarios are the tests that drive the loop of daemon/folder.
 readonly GATE_RACE_PACKAGES=(
   ./daemon/network/... ./daemon/folder/push/{content,deleteguard,ingest} ./daemon/share/host ./daemon/share/protocol
-  ./daemon/storage/keeper ./daemon/api/server ./watcher ./internal/test/scenario
+  ./daemon/storage/keeper ./daemon/api/server ./watcher
 )
 # .ci/run tests these too, with race_test_virtual_time.
 readonly GATE_VIRTUAL_TIME_PACKAGES=(./meta/raftnode)
