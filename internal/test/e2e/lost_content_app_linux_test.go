@@ -146,7 +146,7 @@ func TestBrowserHasAppSendLostContentAgain(t *testing.T) {
 	b.see("has lost 2 files in the folder sam")
 	b.see("Have the apps send it again")
 	b.seeNo("Delete the file")
-	b.click("This server was restored")
+	b.click("I have restored this server…")
 	b.click("Tell the apps")
 	b.see("Removed 3 lost files")
 	s.checkSentAgain()

@@ -230,7 +230,7 @@ const actions = {
   "lockstep machine upgrade finish": () => dialog("Finish the upgrade…", FinishDialog),
   "lockstep recover": carryOn,
   "lockstep recover --continue-with": rejoin,
-  "lockstep recover --restored": () => dialog("This server was restored", RestoredDialog),
+  "lockstep recover --restored": () => dialog("I have restored this server…", RestoredDialog),
   "lockstep recover --remove-others": () => ({ ...dialog("Lock out the others…", LockOutDialog), anywhere: true }),
 
   "lockstep share ls": ([folder]) => sharing(folder),

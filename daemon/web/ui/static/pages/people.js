@@ -151,7 +151,7 @@ function AfterRestore() {
     <ul class="rows">
       <li>
         <p class="grow muted">If the server went back to a snapshot, say so before people’s apps sync again.</p>
-        <button onClick=${() => openDialog(RestoredDialog, {})}>This server was restored</button>
+        <button onClick=${() => openDialog(RestoredDialog, {})}>I have restored this server…</button>
       </li>
     </ul>
   <//>`;
