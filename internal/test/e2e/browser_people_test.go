@@ -116,6 +116,7 @@ func TestBrowserAdministersPeople(t *testing.T) {
 	u.click("Add")
 	u.see("’s computer")
 	u.shownCode()
+	u.until("the code above the QR code", `() => document.querySelector("dialog :is(.command, .qr)").matches(".command")`)
 	desktop.expectWords(0, "device ls", "sam.computer")
 	u.seeNo("Kept for sam")
 	desktop.expectWords(0, "person add kim --device laptop --json", "kim.laptop")

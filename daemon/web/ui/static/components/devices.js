@@ -2,7 +2,7 @@
 import { call } from "../lib/api.js";
 import { count, dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
-import { browserIcon } from "../lib/person.js";
+import { browserIcon, isComputer } from "../lib/person.js";
 import { titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
@@ -291,9 +291,16 @@ export function Code({ pairing, renew, turnOn }) {
     return html`<${Notice} tone="warn" actions=${button}>This code no longer works.<//>`;
   }
   if (!device.pair_by) return html`<p role="status"><strong>${device.label ?? device.name}</strong> is paired.</p>`;
-  return html`<${QRCode} text=${pairing.url} alt="QR code that pairs the device" />
-    <p>Scan this with its camera. On a computer, open <strong>${pairing.served_by?.url}</strong> and type:</p>
+  const qrCode = html`<${QRCode} text=${pairing.url} alt="QR code that pairs the device" />`;
+  const address = html`<strong>${pairing.served_by?.url}</strong>`;
+  const scanFirst = html`${qrCode}
+    <p>Scan this with its camera. On a computer, open ${address} and type:</p>
+    <${Command} text=${pairing.code} />`;
+  const typeFirst = html`<p>On that computer, open ${address} and type:</p>
     <${Command} text=${pairing.code} />
+    <p>A phone or tablet can scan this instead.</p>
+    ${qrCode}`;
+  return html`${isComputer(device) ? typeFirst : scanFirst}
     <p class="muted">It works once, until ${dateTime(device.pair_by)}, for whoever has it.</p>
     <${SiteNotes} pairing=${pairing} turnOn=${turnOn} />`;
 }

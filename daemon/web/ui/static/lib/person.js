@@ -118,10 +118,10 @@ export function activityOf({ code, nodes, detail = "", folder, count: links = 1 
 export const suggestedName = (app) => app.replace(/\s*\(.*$/, "").slice(0, 30) || "Computer";
 
 /**
- * browserIcon guesses from its name whether a paired browser runs on a computer. The server does not record that.
+ * isComputer guesses from its name whether a paired browser runs on a computer. The server does not record that.
  * @param {Api.Device} device
  */
-export function browserIcon({ name, label }) {
-  const isComputer = /\b(computer|laptop|desktop|pc|mac|macbook)\b/i.test(label ?? name);
-  return isComputer ? "laptop" : "smartphone";
-}
+export const isComputer = ({ name, label }) => /\b(computer|laptop|desktop|pc|mac|macbook)\b/i.test(label ?? name);
+
+/** @param {Api.Device} device */
+export const browserIcon = (device) => (isComputer(device) ? "laptop" : "smartphone");
