@@ -128,6 +128,18 @@ func TestRecent(t *testing.T) {
 	fx.wantRecent(api.RecentRequest{Folders: []string{}}, "")
 }
 
+func TestAFewDeletionsShareOneRecentChange(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	fx.Commit("put d/a 1", "put d/b 2", "put d/c 3")
+	fx.wantRecent(api.RecentRequest{}, "create d/a, create d/b, create d/c")
+	fx.Commit("del d/a")
+	fx.Commit("del d/b")
+	fx.wantRecent(api.RecentRequest{}, "delete d/b, delete d/a, create d/c")
+	fx.Commit("del d/c")
+	fx.wantRecent(api.RecentRequest{}, "delete d (3)")
+}
+
 func TestFindAndRecentInALargeImport(t *testing.T) {
 	t.Parallel()
 	fx := largeDirectory(t, maxRecentChanges+2000)

@@ -18,6 +18,9 @@ const (
 	burstPause = 2 * time.Minute
 	// maxListed is the size of the largest burst whose files are listed one by one.
 	maxListed = 5
+	// maxListedDeletions replaces maxListed for deletions. Each listed file needs an undo of its own, and whoever
+	// deletes several files by mistake wants them all back.
+	maxListedDeletions = 2
 	// maxRecentCommits limits the commits that are read in one folder. maxRecentChanges limits the changes,
 	// after which large commits are only counted.
 	maxRecentCommits = 10_000
@@ -55,11 +58,19 @@ type burst struct {
 	newest, oldest meta.Commit
 	count          uint64
 	dir            id.Path
-	listed         []api.RecentChange // the first maxListed changes
+	listed         []api.RecentChange // its changes, unless it is summarized
 }
 
 func (b *burst) continuesWith(c meta.Commit) bool {
 	return b != nil && b.oldest.SavedAt().Sub(c.SavedAt()).Abs() <= burstPause
+}
+
+// isSummarized reports whether the burst is reported as one change, instead of one for each file.
+func (b *burst) isSummarized() bool {
+	if b.action == "delete" {
+		return b.count > maxListedDeletions
+	}
+	return b.count > maxListed
 }
 
 // recentQuery groups the changes of one folder, from the newest back.
@@ -91,7 +102,7 @@ func (q *recentQuery) run(ctx context.Context) (res api.RecentResult, err error)
 		return res, err
 	}
 	for _, b := range q.bursts {
-		if b.count > maxListed {
+		if b.isSummarized() {
 			res.Items = append(res.Items, q.summarize(b))
 		} else {
 			res.Items = append(res.Items, b.listed...)
@@ -188,7 +199,7 @@ func (q *recentQuery) addChange(c meta.Commit, before, after meta.Version) {
 		b.dir = b.dir.Dir()
 	}
 	b.count++
-	if b.count > maxListed {
+	if b.isSummarized() {
 		return
 	}
 	change := api.RecentChange{Folder: q.name, LogVersion: *q.reader.logVersion(q.view, c, after, before)}

@@ -252,6 +252,40 @@ func TestBrowserPersonUndoesDeletingASelection(t *testing.T) {
 	}
 }
 
+// Home offers one Undo for a few deleted files. A message's Undo goes once Home lists a later change.
+func TestBrowserPersonUndoesAFewDeletionsOnHome(t *testing.T) {
+	phone := newPhoneWithServer(t, 5*time.Minute)
+	phone.pairAsSam()
+	save := func(name string) {
+		phone.mustChange(fmt.Sprintf(`{"folder": "sam", "action": "save", "path": %q, "text": %[1]q}`, name))
+	}
+	for _, name := range []string{"a.txt", "b.txt", "c.txt"} {
+		save(name)
+	}
+	phone.goTo("Sam")
+	phone.click("Actions for a.txt", "Select", "Select b.txt", "Select c.txt", "Delete selected", "Delete")
+	phone.see("Deleted 3 items")
+	phone.goTo("Home")
+	phone.see("Deleted by")
+	phone.see("Deleted 3 items")
+	save("later.txt")
+	phone.see("later.txt")
+	phone.seeNo("Deleted 3 items")
+
+	phone.click("Undo the deletion of 3 files", "Recover")
+	phone.see("Recovered 3 files")
+	if got := phone.run("ls", "sam:"); strings.Count(got, ".txt") != 4 {
+		t.Errorf("the folder has %s", got)
+	}
+
+	phone.click("Undo the change to later.txt", "Delete 1 file")
+	phone.see("Deleted by")
+	phone.see("Undid the change to later.txt")
+	save("latest.txt")
+	phone.see("latest.txt")
+	phone.seeNo("Undid the change")
+}
+
 // The thief makes a link, and removes the stolen phone so that nobody can report it.
 func TestBrowserPersonReportsAPhoneThatTheThiefRemoved(t *testing.T) {
 	stolen := newPhoneWithServer(t, 5*time.Minute)

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -65,4 +66,28 @@ func TestBrowserSyncWithoutQuorum(t *testing.T) {
 	must(t, u.desktop.Start(u.ctx))
 	u.see("1 conflict is open")
 	u.seeNo("will sync later")
+}
+
+// A selection is deleted in one save for each file. The numbers of queued saves are in no order within a second.
+func TestBrowserUndoesQueuedDeletionsOnHome(t *testing.T) {
+	const files = 8
+	u := newUITest(t)
+	must(t, u.cluster.Share(u.ctx, folderName))
+	var selection []string
+	for i := range files {
+		u.save(u.laptop, fmt.Sprintf("note%d.txt", i), fmt.Sprint(i))
+		selection = append(selection, fmt.Sprintf("Select note%d.txt", i))
+	}
+	must(t, u.desktop.Kill())
+	u.signIn(u.laptop)
+	u.click(folderName, "Files")
+	u.click(selection...)
+	u.click("Delete selected", "Delete")
+	u.see("Deleted 8 items")
+	u.click("Home", "Undo the deletion of 8 files")
+	u.see("Recover 8 files?")
+	u.click("Recover")
+	for i := range files {
+		waitContent(t, u.ctx, treePath(u.laptop, fmt.Sprintf("note%d.txt", i)), fmt.Sprint(i))
+	}
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ago, bytes, capitalize, count, inputTime, rate, revisionName } from "../static/lib/format.js";
+import { ago, bytes, capitalize, count, inputTime, isLater, rate, revisionName } from "../static/lib/format.js";
 
 test("count groups digits and knows the singular", () => {
   assert.equal(count(0, "file"), "0 files");
@@ -45,4 +45,14 @@ test("inputTime is local time, in winter and in summer", () => {
 test("revisionName hides the numbers of queued saves", () => {
   assert.equal(revisionName(7), "revision 7");
   assert.equal(revisionName(2 ** 52), "a queued save");
+});
+
+test("isLater knows no order among the saves that were queued in one second", () => {
+  const second = 2 ** 52 + 1_800_000_000 * 1_000_000;
+  assert.equal(isLater(8, 7), true);
+  assert.equal(isLater(7, 7), false);
+  assert.equal(isLater(second, 7), true);
+  assert.equal(isLater(7, second), false);
+  assert.equal(isLater(second + 999_999, second), false);
+  assert.equal(isLater(second + 1_000_000, second + 999_999), true);
 });

@@ -1,9 +1,19 @@
 // Buttons, forms, dialogs and the toast that reports their results.
+import { isLater } from "../lib/format.js";
 import { Store, useAction, useStore } from "../lib/hooks.js";
 import { html, useEffect, useLayoutEffect, useRef } from "../lib/view.js";
 import { asSentence, ErrorNotice, Icon, Sentence } from "./basic.js";
 
-/** @typedef {{text: string, undo?: (() => unknown) | null, failed?: boolean, hasAdvice?: boolean}} Toast */
+/** @typedef {{folder: string, revision: number}} FolderRevision */
+
+/**
+ * @typedef {object} Toast
+ * @property {string} text
+ * @property {(() => unknown) | null} [undo]
+ * @property {FolderRevision} [change] the last revision of what undo takes back
+ * @property {boolean} [failed]
+ * @property {boolean} [hasAdvice]
+ */
 
 /**
  * @typedef {{action: () => unknown, submit?: string, danger?: boolean, disabled?: boolean, buttons?: Children,
@@ -18,8 +28,8 @@ const dialog = new Store(/** @type {Children} */ (null));
  * @param {string} text
  * @param {Omit<Toast, "text">} options
  */
-export function notify(text, { undo, failed } = {}) {
-  toast.set({ text, undo, failed });
+export function notify(text, { undo, change, failed } = {}) {
+  toast.set({ text, undo, change, failed });
 }
 
 /**
@@ -38,6 +48,19 @@ export function notifyFailure({ message, hint }) {
 export const openDialog = (component, props) => dialog.set(html`<${component} ...${props} key=${Symbol()} />`);
 
 export const dismissToast = () => toast.set(null);
+
+/**
+ * withdrawOlderUndo takes Undo from the toast if a page lists a later change of the same folder. Beside that change,
+ * the button would seem to be for it. The text stays for as long as that of any toast without an Undo.
+ * @param {FolderRevision[]} listed
+ */
+export function withdrawOlderUndo(listed) {
+  const message = toast.value;
+  if (!message?.change) return;
+  const { folder, revision } = message.change;
+  const isOvertaken = listed.some((other) => other.folder === folder && isLater(other.revision, revision));
+  if (isOvertaken) notify(message.text, { failed: message.failed });
+}
 
 // Whoever signs in next must not inherit a dialog, or an offer to undo.
 function forgetOverlays() {

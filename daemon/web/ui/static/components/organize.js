@@ -77,7 +77,7 @@ export function announce(text, results, failed = false) {
     refresh();
   }
   refresh();
-  notify(text, { failed, undo: revisions.length > 0 ? undo : undefined });
+  notify(text, { failed, undo: revisions.length > 0 ? undo : undefined, change: revisions.at(-1) });
 }
 
 /**

@@ -1,13 +1,13 @@
 // The latest changes in all folders.
 import { call } from "../lib/api.js";
-import { briefTime, count } from "../lib/format.js";
+import { briefTime, count, isLater } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { loadPage } from "../lib/listing.js";
 import { baseName, parentOf, pathOf, target } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
 import { canRestore, useChange } from "../lib/session.js";
-import { html } from "../lib/view.js";
-import { Button, openDialog } from "./actions.js";
+import { html, useEffect } from "../lib/view.js";
+import { Button, openDialog, withdrawOlderUndo } from "./actions.js";
 import { Card, Empty, Loaded, Warning } from "./basic.js";
 import { BatchDialog } from "./batch.js";
 import { iconOf } from "./entries.js";
@@ -31,6 +31,7 @@ const verbs = {
 
 export function Recent() {
   const recent = useLoad((signal) => call("recent", { limit: LIMIT }, signal), "", useChange());
+  useEffect(() => withdrawOlderUndo(recent.data?.items ?? []), [recent.data]);
   /** @param {Api.RecentChange} change @param {Api.RecentResult} result */
   function row(change, result) {
     const key = [change.folder, change.revision, change.action, change.path].join("/");
@@ -82,8 +83,7 @@ function isWholeRevision(burst, { items, more }) {
   /** @param {Api.RecentChange} other */
   function overlaps({ folder, revision, first_revision = revision }) {
     if (folder !== burst.folder) return false;
-    const spansIt = first_revision < burst.revision && burst.revision < revision;
-    return spansIt || [first_revision, revision].includes(burst.revision);
+    return !isLater(first_revision, burst.revision) && !isLater(burst.revision, revision);
   }
   const mayBeCutShort = more && burst === items.at(-1);
   return burst.first_revision === burst.revision && !mayBeCutShort && items.filter(overlaps).length === 1;
@@ -127,8 +127,8 @@ async function askToRecover({ folder, node, revision: last, first_revision: firs
   let cursor;
   do {
     const page = await loadPage(request, cursor);
-    const sinceFirst = page.items.filter(({ deleted }) => deleted && deleted.revision >= first);
-    const ofBurst = sinceFirst.filter(({ deleted }) => deleted?.node === node && deleted.revision <= last);
+    const sinceFirst = page.items.filter(({ deleted }) => deleted && !isLater(first, deleted.revision));
+    const ofBurst = sinceFirst.filter(({ deleted }) => deleted?.node === node && !isLater(deleted.revision, last));
     paths.push(...ofBurst.map((entry) => pathOf(entry)));
     cursor = sinceFirst.length > 0 ? page.next : undefined; // The pages that follow are older still.
   } while (cursor);

@@ -72,7 +72,8 @@ function report(text, folder, path, result) {
     admin.value && !result.on_disk && "the files on this machine may not be updated yet",
   ];
   refresh();
-  if (result.revision) notify([text, ...caveats.filter(Boolean)].join("; "), { undo });
+  const change = { folder, revision: result.revision };
+  if (result.revision) notify([text, ...caveats.filter(Boolean)].join("; "), { undo, change });
   else notify("Nothing had to change");
 }
 

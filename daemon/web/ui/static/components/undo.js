@@ -99,7 +99,7 @@ function report(folder, result, name) {
     ? () => takeBack(folder, "", result)
     : () => openDialog(UndoDialog, { folder, rev: result.revision, name: name && "your undo" });
   refresh();
-  notify(parts.filter(Boolean).join("; "), { undo });
+  notify(parts.filter(Boolean).join("; "), { undo, change: { folder, revision: result.revision } });
 }
 
 /**

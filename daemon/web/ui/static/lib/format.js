@@ -83,11 +83,27 @@ export const actionNames = {
   conflict: "Conflict",
 };
 
+// Numbers from FIRST_QUEUED on identify queued saves. Each second has QUEUED_PER_SECOND of them, as in revisions.SaveID.
+const FIRST_QUEUED = 2 ** 52;
+const QUEUED_PER_SECOND = 1_000_000;
+
 /**
- * revisionName names a revision within a sentence. Numbers from 2^52 on identify queued saves.
+ * revisionName names a revision within a sentence.
  * @param {number} n
  */
-export const revisionName = (n) => (n >= 2 ** 52 ? "a queued save" : `revision ${n}`);
+export const revisionName = (n) => (n >= FIRST_QUEUED ? "a queued save" : `revision ${n}`);
+
+/**
+ * isLater reports whether revision a of a folder is known to come after its revision b. The numbers of saves that were
+ * queued in the same second are in no order, so neither of those is later.
+ * @param {number} a @param {number} b
+ */
+export function isLater(a, b) {
+  if (a < FIRST_QUEUED || b < FIRST_QUEUED) return a > b;
+  /** @param {number} n */
+  const secondOf = (n) => Math.floor((n - FIRST_QUEUED) / QUEUED_PER_SECOND);
+  return secondOf(a) > secondOf(b);
+}
 
 /**
  * revisionTitle names an entry of the log.
