@@ -83,7 +83,7 @@ function describe({ steps, result, items, problems }) {
   const shown = firstShown(items, MAX_SHOWN);
   const skipped = items.filter((item) => !isChange(item));
   const hidden = result.changes + skipped.length - shown.length;
-  return html`${steps.length > 0 && html`<p>This changes the files ${everywhere()}. Each item gets its own revision, which you can undo in History.</p>`}
+  return html`${steps.length > 0 && html`<p>This changes the files ${everywhere()}. You can undo each item in History.</p>`}
     <${Warning} text=${steps.find((step) => step.warning)?.warning} />
     ${
       shown.length > 0 &&

@@ -214,9 +214,9 @@ export function PairDialog(props) {
     if (!app) return html`<${Code} key=${added.code} pairing=${added} renew=${create} turnOn=${turnOn} />`;
     const notes = html`<${SiteNotes} pairing=${added} turnOn=${turnOn} />`;
     if (needsPassword) return html`<${AppLogin} pairing=${added} system=${system} />${notes}`;
-    return html`<${ComputerSteps} address=${added.served_by?.url}>
-        A browser opens. Type this code there within ten minutes, and choose Connect:<${Command} text=${added.code} />
-      <//>
+    const signIn = `A browser opens. Within ten minutes, type this code there, choose Pair this device, and then choose
+      Connect. That browser and the program then both appear in the list of devices.`;
+    return html`<${ComputerSteps} address=${added.served_by?.url}> ${signIn}<${Command} text=${added.code} /> <//>
       ${notes}`;
   }
   const show = app ? "Next" : "Show the code";

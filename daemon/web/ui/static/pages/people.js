@@ -150,7 +150,10 @@ function AfterRestore() {
   return html`<${Card} title="After restoring the server">
     <ul class="rows">
       <li>
-        <p class="grow muted">If the server went back to a snapshot, say so before people’s apps sync again.</p>
+        <p class="grow muted">
+          If the server went back to an earlier state, say so before people’s apps sync again. Otherwise they may delete
+          the files that the server has lost.
+        </p>
         <button onClick=${() => openDialog(RestoredDialog, {})}>I have restored this server…</button>
       </li>
     </ul>
