@@ -27,9 +27,11 @@ const (
 	Witness Level = 23
 	// People adds people, with their own folders and their devices, and backups that hold a folder's only copy.
 	People Level = 24
+	// Aside adds revisions that keep content which was set aside, without making it current.
+	Aside Level = 25
 
 	// Latest is the highest level that has been defined.
-	Latest = People
+	Latest = Aside
 )
 
 // Max returns the highest level at which this program can work. That is Latest, unless a failpoint makes the
