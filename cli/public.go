@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/shell"
+	"github.com/lockstep-sync/lockstep/internal/usertext"
 )
 
 const addressWarning = `Most home connections get another address from time to time. Whoever gets yours
@@ -138,7 +139,7 @@ func (c *publicOnCommand) run(ctx context.Context) (err error) {
 		if err != nil {
 			return fmt.Errorf("read the authority's root: %w", err)
 		}
-		c.request.ACMERoot = string(root)
+		c.request.ACMERoot = string(usertext.ToUTF8(root))
 	}
 	// The daemon reads these files, and has another working directory.
 	for _, path := range []*string{&c.request.Cert, &c.request.Key} {

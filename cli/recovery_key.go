@@ -7,6 +7,8 @@ import (
 	"os"
 	"regexp"
 	"strings"
+
+	"github.com/lockstep-sync/lockstep/internal/usertext"
 )
 
 // recoveryKeyPattern matches a key in text without spaces, where only its length tells it from the words after it.
@@ -37,7 +39,7 @@ func recoveryKey(ctx context.Context, a *app, file string) (key string, err erro
 	if err != nil {
 		return "", fmt.Errorf("read the recovery key: %w", err)
 	}
-	if key = findRecoveryKey(string(text)); key == "" {
+	if key = findRecoveryKey(string(usertext.ToUTF8(text))); key == "" {
 		return "", errors.New("wrong recovery key: a key starts with AGE-SECRET-KEY-1")
 	}
 	return key, nil

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
+	"github.com/lockstep-sync/lockstep/internal/test/textforms"
 )
 
 func TestRecoveryKeyAsTyped(t *testing.T) {
@@ -18,14 +19,17 @@ func TestRecoveryKeyAsTyped(t *testing.T) {
 	a := app{env: &environment{getenv: func(string) string { return "" }}}
 	for _, text := range []string{
 		key,
+		"Schl\xfcssel: " + key,
 		"Your key is\n  " + key + "\nStore it safely.\n",
 		strings.ToLower(key[:15] + " " + key[15:20] + " " + key[20:40] + "\r\n" + key[40:]),
 	} {
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := recoveryKey(t.Context(), &a, file); got != key {
-			t.Errorf("%q gives %q, %v", text, got, err)
+		for form, data := range textforms.Readable(text) {
+			if err := os.WriteFile(file, data, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := recoveryKey(t.Context(), &a, file); got != key {
+				t.Errorf("%q as %s gives %q, %v", text, form, got, err)
+			}
 		}
 	}
 }

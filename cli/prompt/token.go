@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/usertext"
 )
 
 // maxTokenInput is the number of bytes of standard input in which a token must end.
@@ -47,7 +48,7 @@ func (p *Asker) Token(ctx context.Context, arg string) (string, error) {
 
 // readFirstLine returns the first line of r that is not blank. It does not wait for the end of r.
 func readFirstLine(ctx context.Context, r io.Reader) ([]byte, error) {
-	lines := bufio.NewScanner(io.LimitReader(r, maxTokenInput))
+	lines := bufio.NewScanner(usertext.NewReader(io.LimitReader(r, maxTokenInput)))
 	done := make(chan struct{})
 	go func() { // the read cannot be canceled, but cancellation ends the process
 		defer close(done)

@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"unicode/utf8"
@@ -19,19 +20,27 @@ import (
 // ErrNotText is wrapped by the errors for data that is not text.
 var ErrNotText = errors.New("not text")
 
+// NewReader converts r to UTF-8 if it starts with a byte-order mark, and drops the mark. Unlike Decode, it refuses
+// nothing and keeps line endings. That suits formats that check themselves, such as keys and invites.
+func NewReader(r io.Reader) io.Reader {
+	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
+}
+
+// ToUTF8 is NewReader for data in memory.
+func ToUTF8(data []byte) []byte {
+	text, _ := io.ReadAll(NewReader(bytes.NewReader(data))) // Neither reader can fail.
+	return text
+}
+
 // Decode returns data as UTF-8 whose lines end in LF. It accepts UTF-8, and UTF-16 with a byte-order mark. For
 // anything else, the error wraps ErrNotText, and names the first bad line and the cause.
 func Decode(data []byte) (string, error) {
-	decoded, _, err := transform.Bytes(unicode.BOMOverride(unicode.UTF8.NewDecoder()), data)
-	if err != nil {
-		return "", fmt.Errorf("%w: %w", ErrNotText, err)
-	}
-	text := strings.ReplaceAll(string(decoded), "\r\n", "\n")
+	text := strings.ReplaceAll(string(ToUTF8(data)), "\r\n", "\n")
 
 	if at := strings.IndexByte(text, 0); at >= 0 {
 		return "", notText(text[:at], "it has zero bytes, as when PowerShell's >> adds UTF-16 to a file")
 	}
-	// The decoders put this character in place of bytes that they cannot read.
+	// This finds invalid UTF-8, and the character that stands for invalid UTF-16.
 	if at := strings.IndexRune(text, utf8.RuneError); at >= 0 {
 		return "", notText(text[:at], "it is in another encoding, such as ANSI")
 	}

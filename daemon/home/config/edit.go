@@ -17,6 +17,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/internal/usertext"
 )
 
 // Change is a valid new value for one key.
@@ -89,7 +90,7 @@ func quote(text string) string {
 		switch {
 		case r == '"' || r == '\\':
 			fmt.Fprintf(&out, `\%c`, r)
-		case unicode.IsControl(r):
+		case unicode.IsControl(r), r == utf8.RuneError:
 			fmt.Fprintf(&out, `\u%04x`, r)
 		default:
 			out.WriteRune(r)
@@ -117,6 +118,7 @@ func Edit(home string, changes ...Change) error {
 			return err
 		}
 	}
+	before = usertext.ToUTF8(before)
 	text := before
 	for _, change := range changes {
 		var err error

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"reflect"
@@ -9,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
+
+	"github.com/lockstep-sync/lockstep/internal/usertext"
 )
 
 // scalar holds the text of a TOML value, so that a setting can be a string or a number.
@@ -34,11 +35,15 @@ func (s scalar) value() any {
 
 // Parse parses the contents of config.toml and fills in defaults. Errors include the line
 // number.
-func Parse(text []byte) (Config, error) {
+func Parse(data []byte) (Config, error) {
+	text, err := usertext.Decode(data)
+	if err != nil {
+		return Config{}, err
+	}
 	c := Default()
 	settings := c.settings()
 	document := reflect.New(documentType(settings))
-	dec := toml.NewDecoder(bytes.NewReader(text))
+	dec := toml.NewDecoder(strings.NewReader(text))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(document.Interface()); err != nil {
 		return Config{}, describeDecodeError(err)
@@ -74,12 +79,12 @@ func documentType(settings []setting) reflect.Type {
 }
 
 // lineOf returns the number of the line that sets key.
-func lineOf(text []byte, key string) int {
+func lineOf(text, key string) int {
 	n := 0
-	for line := range bytes.Lines(text) {
+	for line := range strings.Lines(text) {
 		n++
-		left, _, ok := bytes.Cut(line, []byte("="))
-		if ok && strings.Trim(string(left), " \t\"'\ufeff") == key {
+		left, _, ok := strings.Cut(line, "=")
+		if ok && strings.Trim(left, " \t\"'") == key {
 			return n
 		}
 	}

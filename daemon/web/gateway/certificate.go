@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"sync"
+
+	"github.com/lockstep-sync/lockstep/internal/usertext"
 )
 
 // certificate is a key pair that follows its files, so that renewing it needs no restart.
@@ -47,8 +49,21 @@ func (c *certificate) stamps() [2]fileStamp {
 	return [2]fileStamp{stampOf(c.certFile), stampOf(c.keyFile)}
 }
 
+// LoadKeyPair is like tls.LoadX509KeyPair, but also reads files with a byte-order mark or in UTF-16.
+func LoadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	chain, err := os.ReadFile(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := os.ReadFile(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(usertext.ToUTF8(chain), usertext.ToUTF8(key))
+}
+
 func (c *certificate) load(stamps [2]fileStamp) error {
-	pair, err := tls.LoadX509KeyPair(c.certFile, c.keyFile)
+	pair, err := LoadKeyPair(c.certFile, c.keyFile)
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package public
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"net"
 	"net/url"
 	"path/filepath"
@@ -99,7 +98,7 @@ func checkCertificate(certFile, keyFile, host string, now time.Time) error {
 	if !filepath.IsAbs(certFile) || !filepath.IsAbs(keyFile) {
 		return reason.Errorf(reason.InvalidRequest(), "the certificate and its key need full paths")
 	}
-	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+	pair, err := gateway.LoadKeyPair(certFile, keyFile)
 	if err != nil {
 		return reason.Errorf(reason.Failed(), "the certificate and its key cannot be used: %w", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/test/textforms"
 )
 
 // certificateFile returns a file with a certificate for 192.168.1.2, and its key.
@@ -48,6 +49,18 @@ func TestOwnCertificateMustBeValidNow(t *testing.T) {
 		err := checkCertificate(file, file, "192.168.1.2", time.Now().AddDate(years, 0, 0))
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestOwnCertificateAsEditorsSaveIt(t *testing.T) {
+	file := certificateFile(t)
+	text, err := os.ReadFile(file)
+	must(t, err)
+	for form, data := range textforms.Readable(string(text)) {
+		must(t, os.WriteFile(file, data, 0o600))
+		if err := checkCertificate(file, file, "192.168.1.2", time.Now()); err != nil {
+			t.Errorf("%s: %v", form, err)
 		}
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 
 	"github.com/lockstep-sync/lockstep/internal/test/sshtest"
+	"github.com/lockstep-sync/lockstep/internal/test/textforms"
 )
 
 func newSFTPFixture(t *testing.T, server *sshtest.Server) *fixture {
@@ -76,7 +77,10 @@ func TestSFTPLogin(t *testing.T) {
 	f.must(os.Rename(keyFile, keyFile+".moved"))
 	f.is(login(SSH{}), ErrLogin)
 	f.is(login(SSH{KeyFile: server.Dir + "/host_ecdsa"}), ErrLogin)
-	f.must(login(SSH{KeyFile: keyFile + ".moved"}))
+	for _, saved := range textforms.Readable(string(text)) {
+		f.must(os.WriteFile(keyFile+".moved", saved, 0o600))
+		f.must(login(SSH{KeyFile: keyFile + ".moved"}))
+	}
 
 	t.Log("a key with a passphrase works only through an agent")
 	locked, err := ssh.MarshalPrivateKeyWithPassphrase(key, "", []byte("secret"))

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+	"github.com/lockstep-sync/lockstep/internal/usertext"
 )
 
 const systemKnownHosts = "/etc/ssh/ssh_known_hosts"
@@ -160,7 +161,7 @@ func readKey(file string) (ssh.Signer, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := ssh.ParsePrivateKey(pem)
+	key, err := ssh.ParsePrivateKey(usertext.ToUTF8(pem))
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", file, err)
 	}
