@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -14,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // NotForgettableError says why a path cannot be forgotten.
@@ -195,9 +195,9 @@ func (fg *Forgetter) planForget(p id.Path) (changes []entry.Change, err error) {
 	return changes, nil
 }
 
-// patternFor returns an ignore pattern for one path. Line breaks become wildcards.
+// patternFor returns an ignore pattern for one path.
 func patternFor(p id.Path, kind entry.Kind) string {
-	pattern := "/" + strings.NewReplacer("\n", "?", "\r", "?", "*", `\*`, "?", `\?`, "[", `\[`, `\`, `\\`, " ", `\ `).Replace(string(p))
+	pattern := "/" + ignore.Literal(p)
 	if kind == entry.Dir {
 		pattern += "/"
 	}

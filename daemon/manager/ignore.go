@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"unicode/utf8"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -36,6 +35,11 @@ func (s *Service) SetIgnoreRules(_ context.Context, r api.SetIgnoreRulesRequest)
 	if err := ignore.Check([]byte(r.Text)); err != nil {
 		return res, reason.Errorf(reason.InvalidIgnoreRules(), "invalid ignore rules: %w", err)
 	}
+	decoded, err := ignore.Decode([]byte(r.Text))
+	if err != nil {
+		return res, err
+	}
+	saved := newIgnoreRules(decoded) // as the next read will return them
 	root, err := s.openRoot("save ignore rules", r.Folder)
 	if err != nil {
 		return res, err
@@ -47,7 +51,7 @@ func (s *Service) SetIgnoreRules(_ context.Context, r api.SetIgnoreRulesRequest)
 	switch {
 	case err != nil:
 		return res, err
-	case old.Text == r.Text:
+	case old.Text == saved.Text:
 		return old, nil
 	case old.Version != r.Version:
 		return res, errIgnoreChanged
@@ -62,7 +66,7 @@ func (s *Service) SetIgnoreRules(_ context.Context, r api.SetIgnoreRulesRequest)
 	if _, e, err := s.localFolder("save ignore rules", r.Folder); err == nil && e.ReadOnly() {
 		e.Recheck(ignore.Name) // It is in the home, which is not watched.
 	}
-	return newIgnoreRules([]byte(r.Text)), nil
+	return saved, nil
 }
 
 // openRoot opens the directory of a folder on this node and checks its marker.
@@ -81,11 +85,11 @@ func (s *Service) openRoot(action, name string) (vfs.FS, error) {
 	return nil, reason.Errorf(reason.RootUnavailable(e.Root()), "%s of folder %q: %w", action, name, err)
 }
 
-func newIgnoreRules(text []byte) api.IgnoreRules {
-	return api.IgnoreRules{File: ignore.Name, Text: string(text), Version: id.Sum(text).String()}
+func newIgnoreRules(text string) api.IgnoreRules {
+	return api.IgnoreRules{File: ignore.Name, Text: text, Version: id.Sum([]byte(text)).String()}
 }
 
-// readIgnoreFile returns an ignore file and its stat from before it was read.
+// readIgnoreFile returns the decoded text of an ignore file, and its stat from before it was read.
 func readIgnoreFile(root vfs.FS, name id.Path) (api.IgnoreRules, vfs.Stat, error) {
 	none := api.IgnoreRules{File: ignore.Name}
 	st, err := root.Lstat(name)
@@ -100,14 +104,16 @@ func readIgnoreFile(root vfs.FS, name id.Path) (api.IgnoreRules, vfs.Stat, error
 		return none, st, err
 	}
 	defer h.Close()
-	text, err := io.ReadAll(io.LimitReader(h, ignore.MaxBytes+1))
+	data, err := io.ReadAll(io.LimitReader(h, ignore.MaxBytes+1))
 	switch {
 	case err != nil:
 		return none, st, err
-	case len(text) > ignore.MaxBytes:
+	case len(data) > ignore.MaxBytes:
 		return none, st, reason.Errorf(reason.IgnoreFileNotEditable(), "%s is larger than %d bytes", name, ignore.MaxBytes)
-	case !utf8.Valid(text): // JSON would replace the invalid bytes
-		return none, st, reason.Errorf(reason.IgnoreFileNotEditable(), "%s is not valid UTF-8", name)
+	}
+	text, err := ignore.Decode(data)
+	if err != nil {
+		return none, st, reason.Errorf(reason.IgnoreFileNotEditable(), "%s is unreadable, because %w", name, err)
 	}
 	return newIgnoreRules(text), st, nil
 }

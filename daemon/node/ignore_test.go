@@ -71,15 +71,33 @@ func TestEditIgnoreRules(t *testing.T) {
 	}
 }
 
+func TestIgnoreRulesInUTF16AreEditable(t *testing.T) {
+	_, root, ctx, c, stop := startWithFolder(t)
+	defer stop()
+	if err := os.WriteFile(filepath.Join(root, ".lockstepignore"), []byte("\xff\xfea\x00\r\x00\n\x00"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	rules, err := api.OpIgnoreRules.Call(ctx, c, api.IgnoreRulesRequest{Folder: "docs"})
+	if err != nil || rules.Text != "a\n" {
+		t.Fatalf("read %+v, %v", rules, err)
+	}
+	for _, text := range []string{"a\r\nb\r\n", "c\n"} {
+		rules, err = api.OpSetIgnoreRules.Call(ctx, c, api.SetIgnoreRulesRequest{Folder: "docs", Text: text, Version: rules.Version})
+		if err != nil {
+			t.Fatalf("save %q: %v", text, err)
+		}
+	}
+}
+
 func TestIgnoreRulesRefuseUnsafeFiles(t *testing.T) {
 	outside := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(outside, []byte("secret"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for want, prepare := range map[string]func(file string) error{
-		"is a symlink":    func(file string) error { return os.Symlink(outside, file) },
-		"not valid UTF-8": func(file string) error { return os.WriteFile(file, []byte("\xff"), 0o644) },
-		"is available":    func(file string) error { return os.Remove(filepath.Join(filepath.Dir(file), ".lockstep", "folder")) },
+		"is a symlink":       func(file string) error { return os.Symlink(outside, file) },
+		"line 1 is not text": func(file string) error { return os.WriteFile(file, []byte("\xff"), 0o644) },
+		"is available":       func(file string) error { return os.Remove(filepath.Join(filepath.Dir(file), ".lockstep", "folder")) },
 	} {
 		t.Run(want, func(t *testing.T) {
 			_, root, ctx, c, stop := startWithFolder(t)

@@ -9,29 +9,17 @@ import (
 
 // systemFiles matches what operating systems, NAS systems, Office and other sync tools create for their own use.
 // Rule files override it.
-var systemFiles = builtIn(`
+var systemFiles = withDesktopLitter(builtIn(`
 lost+found/
 .Trash-[0-9]*/
 .fuse_hidden[0-9a-f]*
 .nfs[0-9a-f][0-9a-f][0-9a-f][0-9a-f]*
-.DS_Store
 ._*
-.DocumentRevisions-V100/
-.fseventsd/
-.Spotlight-V100/
-.TemporaryItems/
-.Trashes/
-.localized
-Icon[` + "\r" + `]
 @eaDir
 \#recycle
 \#snapshot
 @Recycle
 .@__thumb
-$RECYCLE.BIN/
-System Volume Information/
-Thumbs.db
-desktop.ini
 ~$*
 .stfolder
 .stfolder.removed-*/
@@ -51,7 +39,40 @@ rules.dropboxignore
 .owncloudsync.log*
 .*.~[0-9a-f]*[0-9a-f]
 .unison.*.unison.tmp
-`)
+`))
+
+// These are the names that Windows and macOS create. Both systems ignore letter case, and their programs spell the
+// names in several ways, so they match in any case. The web UI's uploads repeat desktopFiles in lib/chosen.js.
+var (
+	// cacheFiles describe a directory, for example with thumbnails, and are useless without it.
+	cacheFiles   = []string{".DS_Store", "Thumbs.db", ".localized", "Icon\r"}
+	desktopFiles = append([]string{"desktop.ini"}, cacheFiles...)
+	desktopDirs  = []string{
+		".DocumentRevisions-V100/", ".fseventsd/", ".Spotlight-V100/", ".TemporaryItems/", ".Trashes/",
+		"$RECYCLE.BIN/", "System Volume Information/",
+	}
+)
+
+// withDesktopLitter adds rules for desktopFiles and desktopDirs.
+func withDesktopLitter(rules *Rules) *Rules {
+	for _, name := range slices.Concat(desktopFiles, desktopDirs) {
+		r, _ := parseRule(name)
+		r.builtIn = true
+		r.anyCase = true
+		rules.rules = append(rules.rules, r)
+	}
+	return rules
+}
+
+func containsInAnyCase(names []string, name string) bool {
+	return slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(other, name) })
+}
+
+// IsDesktopMetadata reports whether macOS, Windows or Office writes a file at p of its own accord.
+func IsDesktopMetadata(p id.Path) bool {
+	name := p.Base()
+	return containsInAnyCase(desktopFiles, name) || strings.HasPrefix(name, "._") || strings.HasPrefix(name, "~$")
+}
 
 // gitFiles matches Git's locks and temporary files, which would stop Git on other nodes. It overrides
 // rule files. A directory named NAME.git need not be a repository, so those patterns are narrow.
@@ -98,12 +119,10 @@ func HasGitLock(p id.Path) bool {
 	return strings.Contains(string(p), ".git/") && matchGit(p+".lock", len(p)-len(p.Base()), false) != nil
 }
 
-// cacheFiles and cacheDirs are the names under which file managers and NAS systems describe a directory, for example
-// with thumbnails. They are useless without that directory. keptDirs are a NAS's recycle bins and snapshots.
+// cacheDirs are to NAS systems what cacheFiles are to file managers. keptDirs are a NAS's recycle bins and snapshots.
 var (
-	cacheFiles = []string{".DS_Store", "Thumbs.db", ".localized", "Icon\r"}
-	cacheDirs  = []string{"@eaDir", ".@__thumb"}
-	keptDirs   = []string{"#recycle", "@Recycle", "#snapshot"}
+	cacheDirs = []string{"@eaDir", ".@__thumb"}
+	keptDirs  = []string{"#recycle", "@Recycle", "#snapshot"}
 )
 
 // IsCache reports whether p is a cache or is inside one. Nothing in a recycle bin or a snapshot counts, because those
@@ -116,5 +135,5 @@ func IsCache(p id.Path) bool {
 		}
 		inCache = inCache || slices.Contains(cacheDirs, name)
 	}
-	return inCache || slices.Contains(cacheFiles, p.Base())
+	return inCache || containsInAnyCase(cacheFiles, p.Base())
 }

@@ -2,12 +2,12 @@
 // patterns. It does no I/O.
 //
 // Rules follow gitignore exactly: the matching rule is the one that git check-ignore reports.
-// Nothing below an ignored directory can be included again. Matching is case-sensitive on every
+// Nothing below an ignored directory can be included again. A rule file is case-sensitive on every
 // platform, so that all nodes ignore the same paths.
 //
 // Built-in rules (defaults.go) ignore the working files of operating systems, sync tools and Git.
 //
-// [Parse] reads one file, a [Set] holds all rule files of a folder, and a [Scope] matches the
+// [Load] reads one file, a [Set] holds all rule files of a folder, and a [Scope] matches the
 // entries of one directory. See docs/how-to/ignore.md and docs/how-to/only.md for the syntax.
 package ignore
 
@@ -16,8 +16,10 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/usertext"
 )
 
 const (
@@ -50,6 +52,7 @@ type Rule struct {
 	unusable bool   // matches everything but the rule file itself
 	only     bool   // represents exclusion by Only
 	builtIn  bool   // comes from no file
+	anyCase  bool   // a literal name that matches in any letter case
 }
 
 // Ignores reports whether the rule ignores its matches, that is, it is not negated.
@@ -71,13 +74,27 @@ type Rules struct {
 	weight int // approximate memory use in bytes
 }
 
-// Load is like Parse for untrusted input of up to MaxBytes. It returns Unusable rules if
-// matching would need too much memory.
-func Load(text []byte) *Rules {
-	if bytes.Count(text, []byte("\n")) > maxLines {
+// Decode returns the content of a rule file as UTF-8 text that has the same rules. It fails for what is not text.
+func Decode(data []byte) (string, error) {
+	text, err := usertext.Decode(data)
+	if err != nil {
+		return "", err
+	}
+	// A carriage return that is left at the end of a line belongs to the pattern, and Parse would drop a single one.
+	return strings.ReplaceAll(text, "\r\n", "\r\r\n"), nil
+}
+
+// Load decodes and parses the untrusted content of a rule file, of up to MaxBytes. It returns Unusable
+// rules if that is not text, or if matching would need too much memory.
+func Load(data []byte) *Rules {
+	text, err := Decode(data)
+	if err != nil {
+		return Unusable("the ignore file is unreadable, because " + err.Error())
+	}
+	if strings.Count(text, "\n") > maxLines {
 		return Unusable(fmt.Sprintf("the ignore file has more than %d lines", maxLines))
 	}
-	out := Parse(text)
+	out := Parse([]byte(text))
 	for _, r := range out.rules {
 		runs := 0
 		for i := range len(r.pattern) {
@@ -123,7 +140,7 @@ func Check(text []byte) error {
 	return nil
 }
 
-// Parse parses a rule file. It never fails; malformed patterns match nothing.
+// Parse parses decoded rules; see Load for the content of a file. It never fails; malformed patterns match nothing.
 func Parse(text []byte) *Rules {
 	out := &Rules{}
 	text = bytes.TrimPrefix(text, []byte("\xef\xbb\xbf"))
@@ -166,6 +183,27 @@ func (r *Rules) Text() (text []byte) {
 		}
 	}
 	return text
+}
+
+// Literal returns a pattern that matches the path p. A rule file is text with one pattern per line, so line
+// feeds and bytes that are not text become wildcards.
+func Literal(p id.Path) string {
+	var pattern strings.Builder
+	for rest := string(p); rest != ""; {
+		c, size := utf8.DecodeRuneInString(rest)
+		rest = rest[size:]
+		switch {
+		case c == utf8.RuneError, c == '\n':
+			pattern.WriteString(strings.Repeat("?", size))
+		case c == '\r':
+			pattern.WriteString("[\r]")
+		case strings.ContainsRune(special, c), c == ' ' && rest == "":
+			pattern.WriteString(`\` + string(c))
+		default:
+			pattern.WriteRune(c)
+		}
+	}
+	return pattern.String()
 }
 
 // Len is the number of rules.
@@ -243,6 +281,8 @@ func (r *Rule) match(path string, base int, dir bool) bool {
 	}
 	name := path[base:]
 	switch {
+	case r.anyCase:
+		return len(name) == len(r.pattern) && strings.EqualFold(name, r.pattern)
 	case r.literal == len(r.pattern):
 		return name == r.pattern
 	case r.suffix:

@@ -2,6 +2,7 @@ package rootdir
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -64,9 +65,16 @@ func mergeRules(from, to string) error {
 
 // readRules returns the text of a rule file, which is empty if there is none.
 func readRules(path string) (string, error) {
-	text, err := atomicfile.ReadSmall(path)
+	data, err := atomicfile.ReadSmall(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
-	return string(text), err
+	if err != nil {
+		return "", err
+	}
+	text, err := ignore.Decode(data)
+	if err != nil {
+		return "", fmt.Errorf("read %s: %w", path, err)
+	}
+	return text, nil
 }

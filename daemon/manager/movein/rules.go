@@ -145,7 +145,7 @@ func (r rule) lines(dir id.Path, foldCase bool) ([]string, error) {
 func (r rule) prefix(dir id.Path, glob string) string {
 	from := "/"
 	if dir != "" {
-		from += literal.Replace(string(dir)) + "/"
+		from += ignore.Literal(dir) + "/"
 	}
 	switch {
 	case r.anchored:
@@ -157,9 +157,6 @@ func (r rule) prefix(dir id.Path, glob string) string {
 	}
 	return ""
 }
-
-// literal escapes the wildcards in a path.
-var literal = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`)
 
 // protectEnd keeps a final space or carriage return from being trimmed when the line is read.
 func protectEnd(line string) string {
@@ -207,6 +204,5 @@ func translateMark(p id.Path) ([]byte, error) {
 	if strings.Contains(string(p), "\n") {
 		return nil, fmt.Errorf("%q is marked as ignored, but %w", string(p), errLineBreak)
 	}
-	rule := protectEnd("/" + literal.Replace(string(p)))
-	return fmt.Appendf(nil, "# Marked as ignored in Dropbox\n%s\n", rule), nil
+	return fmt.Appendf(nil, "# Marked as ignored in Dropbox\n/%s\n", ignore.Literal(p)), nil
 }

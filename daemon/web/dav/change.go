@@ -12,25 +12,16 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // maxDroppedBytes limits the metadata that is read only to be dropped.
 const maxDroppedBytes = 32 << 20
 
-// mayDrop reports whether a file at the request's path may be accepted without being stored. It never may for an app,
-// which would delete its own copy once a listing lacks the file.
-func (c *call) mayDrop() bool { return !c.files.IsApp() && isDesktopMetadata(c.path) }
-
-// isDesktopMetadata reports whether macOS, Windows or Office writes path of its own accord. They give up
-// a whole copy or an edit if they cannot, so such a file is dropped silently if the folder ignores it or the login
-// may not create it. No other file ever is.
-func isDesktopMetadata(path id.Path) bool {
-	switch path.Base() {
-	case ".DS_Store", "Thumbs.db", "desktop.ini", ".localized", "Icon\r":
-		return true
-	}
-	return strings.HasPrefix(path.Base(), "._") || strings.HasPrefix(path.Base(), "~$")
-}
+// mayDrop reports whether a file at the request's path may be accepted without being stored, if the folder ignores it
+// or the login may not create it. macOS, Windows and Office give up a whole copy or an edit if they cannot write their
+// own metadata. An app's file is never dropped, because the app would delete its own copy once a listing lacks it.
+func (c *call) mayDrop() bool { return !c.files.IsApp() && ignore.IsDesktopMetadata(c.path) }
 
 func (c *call) put(target *api.DriveEntry) error {
 	if c.r.Header.Get("Content-Range") != "" {

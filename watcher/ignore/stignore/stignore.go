@@ -17,6 +17,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/lockstep-sync/lockstep/internal/usertext"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
@@ -85,7 +86,7 @@ func (p *parser) read(name string) (string, error) {
 	return ReadText(p.root, name)
 }
 
-// ReadText reads another program's rule file. It fails unless that is a regular file with at most 1 MiB of UTF-8 text.
+// ReadText reads another program's rule file. It fails unless that is a regular file with at most 1 MiB of text.
 func ReadText(root fs.FS, name string) (string, error) {
 	info, err := fs.Stat(root, name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -97,14 +98,15 @@ func ReadText(root fs.FS, name string) (string, error) {
 	if !info.Mode().IsRegular() || info.Size() > ignore.MaxBytes {
 		return "", fmt.Errorf("%s is not a regular file of at most 1 MiB", name)
 	}
-	text, err := fs.ReadFile(root, name)
+	data, err := fs.ReadFile(root, name)
 	if err != nil {
 		return "", err
 	}
-	if !utf8.Valid(text) || slices.Contains(text, 0) {
-		return "", fmt.Errorf("%s is not UTF-8 text", name)
+	text, err := usertext.Decode(data)
+	if err != nil {
+		return "", fmt.Errorf("read %s: %w", name, err)
 	}
-	return strings.TrimPrefix(string(text), "\ufeff"), nil
+	return text, nil
 }
 
 func (p *parser) parseFile(name string) error {

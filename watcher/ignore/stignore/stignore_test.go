@@ -118,3 +118,19 @@ func FuzzTranslate(f *testing.F) {
 		}
 	})
 }
+
+func TestRulesInUTF16(t *testing.T) {
+	root := fstest.MapFS{
+		Name: {Data: []byte("\xff\xfe#\x00i\x00n\x00c\x00l\x00u\x00d\x00e\x00 \x00m\x00\r\x00\n\x00")},
+		"m":  {Data: []byte("\xfe\xff\x00k\x00\r\x00\n")},
+	}
+	translation, err := Translate(root, "linux")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var set ignore.Set
+	set.Put("", ignore.Load(translation.Text))
+	if !set.Match("k", false).Ignored() || set.Match("other", false).Ignored() {
+		t.Errorf("the translation is:\n%s", translation.Text)
+	}
+}

@@ -8,10 +8,13 @@ import { useEffect, useRef, useState } from "./view.js";
  */
 
 // File managers and NAS systems leave these in directories without showing them, and folders ignore them.
-const LITTER = /\/(\.DS_Store|\._[^/]*|\.localized|Icon\r|Thumbs\.db|desktop\.ini)$|\/(@eaDir|\.@__thumb)\//;
+// Windows and macOS spell their names in any letter case.
+const DESKTOP_LITTER = /\/(\.DS_Store|\._[^/]*|\.localized|Icon\r|Thumbs\.db|desktop\.ini)$|\/\$RECYCLE\.BIN\//i;
+const NAS_LITTER = /\/(@eaDir|\.@__thumb)\//;
 
 /** @param {Chosen[]} chosen */
-const withoutLitter = (chosen) => chosen.filter(({ name }) => !LITTER.test(name));
+export const withoutLitter = (chosen) =>
+  chosen.filter(({ name }) => !DESKTOP_LITTER.test(name) && !NAS_LITTER.test(name));
 
 /** @param {string} name */
 export const encodePath = (name) => name.split("/").map(encodeURIComponent).join("/");
