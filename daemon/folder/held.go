@@ -36,7 +36,7 @@ func HeldReason(h local.Held) *reason.Reason {
 
 // Allowed counts the files and symlinks that Allow releases.
 type Allowed struct {
-	Deletes int
+	Deletes int // including those that were sent before the hold
 	Stay    int // changed on other nodes, so they come back
 	Sent    int // held since a power loss
 	// Missing lists the deleted paths. A directory stands for everything in it.
@@ -62,13 +62,15 @@ func (e *Engine) Allow(ctx context.Context, who string, dryRun bool) (out Allowe
 			}
 		}
 		l.ingester.Retry()
-		return e.deletes.Resolve(dryRun, func(m deleteguard.Missing) (string, error) {
+		return e.deletes.Resolve(dryRun, func(m deleteguard.Missing, _ deleteguard.TakeBack) (string, error) {
 			out.Missing = m.Roots
 			if len(m.Files) > command.MaxChanges && !dryRun {
 				l.ingester.ExpectLargeDeletion()
 			}
 			err := out.count(e.ws, l.outbox.Queued, m)
-			return fmt.Sprintf("%d held deletions, allowed by %s", out.Deletes, who), err
+			message := fmt.Sprintf("%d held deletions, allowed by %s", out.Deletes, who)
+			out.Deletes += m.Sent
+			return message, err
 		})
 	})
 	if err != nil || dryRun {
@@ -101,8 +103,8 @@ func (a *Allowed) count(ws *workspace.Workspace, queued func(entry.ID) reconcile
 	return errors.Join(synced.Err(), remote.Err())
 }
 
-// Revert undoes held deletions and local-only changes. Changed files are moved aside, and the head is
-// then installed in the background. A dry run only counts them.
+// Revert undoes a held mass deletion, including the part that was sent, and local-only changes. Changed files
+// are moved aside, and the head is then installed in the background. A dry run only counts them.
 func (e *Engine) Revert(ctx context.Context, dryRun bool) (out revert.Result, err error) {
 	if err := e.Capture(ctx); err != nil {
 		return out, err
@@ -121,21 +123,97 @@ func (e *Engine) Revert(ctx context.Context, dryRun bool) (out revert.Result, er
 		}
 		l.ingester.Retry()
 		l.pulls.RecheckAll()
+		if out.Awaited, err = changedFiles(e.ws, paths); err != nil {
+			return err
+		}
 		if err := out.Apply(e.ws, paths, intact, dryRun); err != nil {
 			return err
 		}
+		out.Restored = len(out.Awaited)
 		if !e.scope.receiveOnly() {
 			out.Restored = len(paths)
 		}
-		return e.deletes.Resolve(dryRun, func(m deleteguard.Missing) (string, error) {
-			out.Restored += m.Deletes
-			if dryRun {
-				return "", nil
+		return e.deletes.Resolve(dryRun, func(m deleteguard.Missing, sent deleteguard.TakeBack) (string, error) {
+			if err := addDeleted(&out, e.ws, m, sent); err != nil || dryRun {
+				return "", err
+			}
+			if err := sent.Queue(e.ws, l.outbox); err != nil {
+				return "", err
 			}
 			return "", e.ws.Untrack(m.Roots)
 		})
 	})
 	return out, err
+}
+
+// changedFiles returns the synced files and symlinks among paths, and those below the directories that are gone.
+func changedFiles(ws *workspace.Workspace, paths []id.Path) ([]entry.ID, error) {
+	f, err := ws.Open()
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	synced := ws.Local.Tree(ws.ID)
+	files := map[entry.ID]bool{}
+	var add func(local.Row)
+	add = func(row local.Row) {
+		if row.Kind != entry.Dir {
+			files[row.ID] = true
+			return
+		}
+		for child := range synced.Children(row.ID) {
+			add(child)
+		}
+	}
+	for _, p := range paths {
+		row := synced.Lookup(p)
+		st, _ := workspace.Lstat(f, p) // Reverting the path reports an error.
+		isStillDirectory := row.Kind == entry.Dir && st.Kind == vfs.Dir
+		if row.Exists() && !isStillDirectory {
+			add(row)
+		}
+	}
+	return slices.Collect(maps.Keys(files)), synced.Err()
+}
+
+// addDeleted adds the files of a mass deletion to r.
+func addDeleted(r *revert.Result, ws *workspace.Workspace, held deleteguard.Missing, sent deleteguard.TakeBack) error {
+	v := ws.Machine.View()
+	defer v.Close()
+	remote := v.In(ws.ID).Entries()
+	deletedElsewhere := 0
+	for _, e := range held.Files {
+		switch head := remote.Head(e); head.State {
+		case entry.Deleted, entry.Forgotten:
+			deletedElsewhere++
+		case entry.Redirected:
+			r.Awaited = append(r.Awaited, head.Redirect)
+		default:
+			r.Awaited = append(r.Awaited, e)
+		}
+	}
+	r.Awaited = append(r.Awaited, sent.Files...)
+	r.Restored += max(held.Deletes-deletedElsewhere, 0) + len(sent.Files)
+	r.Skipped = deletedElsewhere + sent.Skipped
+	return remote.Err()
+}
+
+// AwaitReverted waits until the files that Revert restores are on disk, or ctx is done or the folder stops.
+// It returns how many are still missing.
+func (e *Engine) AwaitReverted(ctx context.Context, r revert.Result) (missing int) {
+	isBack := func(file entry.ID) bool {
+		row := e.ws.Local.Tree(e.ws.ID).Get(file)
+		return row.Exists() && !row.OffDisk()
+	}
+	awaited := slices.Clone(r.Awaited)
+	// The count tells the outcome, whatever has ended the wait.
+	_ = e.board.until(ctx, func(snapshot) (bool, error) {
+		for len(awaited) > 0 && isBack(awaited[0]) {
+			awaited = awaited[1:]
+		}
+		return len(awaited) == 0, nil
+	})
+	return min(len(slices.DeleteFunc(awaited, isBack)), r.Restored)
 }
 
 // refusedEdits returns the synced paths whose changes must not be sent, in byte order.

@@ -19,8 +19,8 @@ var (
 		Singular: "{nodes} is send-only and has skipped 1 change",
 	})
 	PeerHeld = define2("peer_held", nodes, count, Message{
-		Text:     "{count} deletions are held for approval on {nodes}",
-		Singular: "1 deletion is held for approval on {nodes}",
+		Text:     "{count} deletions need approval on {nodes}",
+		Singular: "1 deletion needs approval on {nodes}",
 		Advice:   "run `lockstep status` there for details",
 	})
 	PeerLocalOnly = define2("peer_local_only", nodes, count, Message{

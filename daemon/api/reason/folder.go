@@ -103,8 +103,8 @@ var (
 		Singular: "1 local change is not committed",
 	})
 	DeletionsHeld = define2("deletions_held", folder, count, Message{
-		Text:     "{count} deletions are held for approval",
-		Singular: "1 deletion is held for approval",
+		Text:     "{count} deletions need approval",
+		Singular: "1 deletion needs approval",
 		Advice:   "to bring the files back, run `lockstep folder revert {folder}`; to delete them everywhere, run `lockstep folder allow {folder}`",
 	})
 	SuspectFiles = define2("suspect_files", folder, count, Message{

@@ -21,7 +21,7 @@ func TestInSyncRule(t *testing.T) {
 		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Blocked = 3 }, true, `out of sync at revision 5; 3 paths are blocked on "b"`},
 		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Blocked, n.AppliedRevision = 1, 4 }, true, `out of sync at revision 5; 1 path is blocked on "b"`},
 		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Halted = true }, true, `out of sync at revision 5; the folder is halted on "b"`},
-		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Held = 60 }, true, `out of sync at revision 5; 60 deletions are held for approval on "b"`},
+		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Held = 60 }, true, `out of sync at revision 5; 60 deletions need approval on "b"`},
 		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.LocalOnly = 1 }, true, `out of sync at revision 5; 1 change exists only on "b"`},
 		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.NeverSynced = 1 }, true, `in sync at revision 5 on 2 of 2 machines; 1 special file`},
 		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.AppliedRevision = 4 }, false, `revision 5 has reached 1 of 2 machines; "b" is behind`},

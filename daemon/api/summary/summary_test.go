@@ -100,7 +100,7 @@ func TestSummaryText(t *testing.T) {
 		"halted: the root is missing; more": func(f *api.FolderStatus) {
 			f.State, f.Error, f.ConflictsOpen = api.StateHalted, "the root is missing\nmore", 1
 		},
-		"out of sync at revision 42; 812 deletions are held for approval; to bring the files back, run `lockstep folder revert docs`; to delete them everywhere, run `lockstep folder allow docs`": func(f *api.FolderStatus) {
+		"out of sync at revision 42; 812 deletions need approval; to bring the files back, run `lockstep folder revert docs`; to delete them everywhere, run `lockstep folder allow docs`": func(f *api.FolderStatus) {
 			f.LocalChanges, f.Held = 812, []api.Held{{Deletes: 812}}
 		},
 		"out of sync at revision 42; 2 local changes are not committed because this machine is receive-only; to undo local changes, run `lockstep folder revert docs`": func(f *api.FolderStatus) {
@@ -191,7 +191,7 @@ func TestProblems(t *testing.T) {
 		"docs: 1 path is blocked": func(st *api.Status) {
 			st.Folders[0].Blocked = make([]api.BlockedPath, 1)
 		},
-		"docs: 812 deletions are held for approval": func(st *api.Status) {
+		"docs: 812 deletions need approval": func(st *api.Status) {
 			st.Folders[0].Held = []api.Held{{Deletes: 812}}
 		},
 		"docs: 1 file is not committed because a power loss may have damaged it": func(st *api.Status) {

@@ -66,7 +66,9 @@ func (b *Batch) SetSettings(f id.Folder, s Settings) {
 // Held describes the deletions that await the user's approval.
 type Held struct {
 	Since time.Time `json:"since"`
-	// Deletes counts the missing files and symlinks, out of a total of Paths.
+	// Began is when the first deletion was saved that got through before the hold, or zero if none did.
+	Began time.Time `json:"began,omitzero"`
+	// Deletes counts the missing files and symlinks, including those that got through, out of a total of Paths.
 	Deletes int `json:"deletes"`
 	Paths   int `json:"paths"`
 }

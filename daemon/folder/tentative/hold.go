@@ -83,8 +83,11 @@ func (h *holds) afterReplay(remote *history.Tree, c command.CommitCmd, result me
 			h.entries[c.Changes[i].ID] = struct{}{}
 		}
 	}
+	revived := revivedBy(remote, c)
 	for _, e := range result.Contested {
-		h.contest(e)
+		if !revived[e] {
+			h.contest(e)
+		}
 	}
 	if result.FormerAuthor {
 		h.contestFormer(c)
@@ -103,6 +106,21 @@ func (h *holds) afterReplay(remote *history.Tree, c command.CommitCmd, result me
 		}
 	}
 	return remote.Err()
+}
+
+// revivedBy returns the deleted entries that a commit has brought back just as its author wanted. The rules take
+// that for an edit which conflicts with the deletion, but there is nothing left to decide.
+func revivedBy(remote *history.Tree, c command.CommitCmd) map[entry.ID]bool {
+	revived := map[entry.ID]bool{}
+	for i := range c.Changes {
+		change := &c.Changes[i]
+		if change.Old.Exists() || change.Base == (entry.VersionID{}) {
+			continue
+		}
+		now := remote.Head(change.ID)
+		revived[change.ID] = now.IsLive() && now.Version == change.Version && now.Entry == change.New
+	}
+	return revived
 }
 
 // contestFormer holds what a commit by a former member changes, other than the times of directories. Its

@@ -159,7 +159,7 @@ func folderItems(f api.FolderStatus) (out []item) {
 	page := api.FolderPage(f.Name, "files", "")
 	folder := cmp.Or(f.Title, f.Name)
 	for _, h := range f.Held {
-		const format = "%d files are gone from %s. The other machines keep them until you confirm that or bring them back."
+		const format = "%d files are gone from %s. Confirm that, or bring them back."
 		// The key includes the time, so that a second mass deletion is shown even if it follows the first closely.
 		key := fmt.Sprintf("held/%s/%d", f.ID, h.Since.Unix())
 		out = append(out, item{topic: topicHeld, text: fmt.Sprintf(format, h.Deletes, folder), page: page, key: key})

@@ -16,13 +16,15 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher"
 )
 
-// Missing describes the rows whose files are not on disk.
+// Missing describes the rows whose files are not on disk, and the deletions that led up to that.
 type Missing struct {
 	// Roots lists the topmost paths, and Files has the files and symlinks at or below them.
 	Roots []id.Path
 	Files IDs
 	// Deletes is the number of Files, without the objects that Git has packed.
 	Deletes int
+	// Sent counts, in the same way, the files whose deletion has already been queued or committed.
+	Sent int
 }
 
 // IDs is a set of entries in ascending order, which takes less than half the memory of a map.
@@ -111,6 +113,7 @@ func (g *Guard) count(f vfs.FS, plan reconcile.LocalPlan, start time.Time) (cens
 	for p, hash := range g.stillDeleted(disk) {
 		c.total++
 		if !packs.Has(p) {
+			c.Sent++
 			missing = append(missing, hash)
 		}
 	}
@@ -128,6 +131,26 @@ func (g *Guard) stillDeleted(disk vfs.DirCache) map[id.Path]uint64 {
 		}
 	}
 	return out
+}
+
+// deletedAt returns when the first of the directories that have lost the given paths was last changed,
+// or zero if the disk does not tell.
+func deletedAt(f vfs.FS, missing []id.Path) (first time.Time) {
+	seen := map[id.Path]bool{}
+	for _, p := range missing {
+		if seen[p.Dir()] {
+			continue
+		}
+		seen[p.Dir()] = true
+		st, err := f.Lstat(p.Dir())
+		if err != nil || st.CTime == 0 {
+			continue
+		}
+		if changed := time.Unix(0, st.CTime); first.IsZero() || changed.Before(first) {
+			first = changed
+		}
+	}
+	return first
 }
 
 // exists reports whether a path is on disk or cannot be examined. A directory must still be one.

@@ -2,12 +2,16 @@
 //
 // A mass deletion arrives as a series of plans that may each look small. When deletions add up, the
 // guard compares the whole synced tree with the disk, and decides once the result stops changing. It
-// stores only the fact that it is holding. What it holds is whatever is missing from the disk.
+// stores only the fact that it is holding, and since when. What it holds is whatever is missing from the disk.
+//
+// The deletions that were sent before that count as part of the mass deletion (accident.go). A revert brings
+// them back, and so does the news that the folder was being moved to another disk (takeback.go).
 package deleteguard
 
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +19,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/ingest"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/outbox"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
@@ -54,7 +59,10 @@ type Guard struct {
 // episode is the state of a series of deletions that are less than a window apart.
 type episode struct {
 	began, last time.Time
-	recent      []deletion // passed within the window
+	// recent has the deletions that have passed within the window or, during a hold, before the hold.
+	recent []deletion
+	// hasReadSent is true once recent has been read from history for the current hold.
+	hasReadSent bool
 	// cleared has the files that pass without another count. message describes those that the user allowed.
 	cleared IDs
 	message string
@@ -229,17 +237,50 @@ func (g *Guard) decide(f vfs.FS, plan reconcile.LocalPlan, deleted int, start ti
 		g.message = ""
 		return ingest.Verdict{}, nil
 	}
-	h := local.Held{Since: g.waitingSince, Deletes: c.Deletes, Paths: c.total}
+	return ingest.Verdict{Held: true}, g.hold(f, plan, c.Missing)
+}
+
+// hold starts to hold the missing files, and counts them together with the deletions that were sent.
+func (g *Guard) hold(f vfs.FS, plan reconcile.LocalPlan, missing Missing) error {
+	view, err := outbox.View(g.ws)
+	if err != nil {
+		return err
+	}
+	defer view.Close()
+	h := local.Held{Since: g.waitingSince}
+	end := ending{noticed: h.Since, onDisk: deletedAt(f, missing.Roots), pause: pauseBefore(missing.Deletes)}
+	if h.Began, err = findStart(g.ws, view, end); err != nil {
+		return fmt.Errorf("find the start of a mass deletion: %w", err)
+	}
+	g.episode = episode{}
+	if _, err := g.readSent(h); err != nil {
+		return err
+	}
+	c, err := g.count(f, plan, h.Since.Add(-window))
+	if err != nil {
+		return err
+	}
+	h.Deletes = c.Deletes + c.Sent
+	h.Paths = c.total
 	b := g.ws.Local.NewBatch()
 	b.SetHeld(g.ws.ID, h)
 	g.held.Store(&h)
-	g.episode = episode{}
-	g.ws.Log.Warn("mass deletion detected; deletions are held for approval", "deletes", h.Deletes, "paths", h.Paths)
-	return ingest.Verdict{Held: true}, b.Commit(true)
+	g.ws.Log.Warn("mass deletion detected; deletions are held for approval", "deletes", h.Deletes, "sent", c.Sent, "paths", h.Paths)
+	return b.Commit(true)
+}
+
+// readSent has later counts include the deletions that were sent before a hold, and plans to take those back.
+func (g *Guard) readSent(h local.Held) (plan TakeBack, err error) {
+	plan, g.recent, err = planRevert(g.ws, h)
+	g.hasReadSent = err == nil
+	return plan, err
 }
 
 // Run calls Refresh periodically during a hold, and frees the memory of past episodes, until ctx is canceled.
 func (g *Guard) Run(ctx context.Context) error {
+	g.mu.Lock()
+	g.hasReadSent = false // History may have been incomplete until now.
+	g.mu.Unlock()
 	for {
 		began := time.Now()
 		if err := g.Refresh(); err != nil {
@@ -277,19 +318,26 @@ func (g *Guard) Refresh() error {
 			g.ws.Log.Info("deletions are no longer held because the files were restored or only moved", "missing", c.gone)
 			return g.release(c.Files, "")
 		}
-		if h.Deletes != c.Deletes {
-			g.held.Store(&local.Held{Since: h.Since, Deletes: c.Deletes, Paths: max(h.Paths, c.total)})
+		if deletes := c.Deletes + c.Sent; h.Deletes != deletes {
+			h.Deletes = deletes
+			h.Paths = max(h.Paths, c.total)
+			g.held.Store(&h)
 			g.changed()
 		}
 		return nil
 	})
 }
 
-// Resolve calls fn with the held deletions, if there are any. Unless fn fails or dryRun is set, the
-// hold then ends. If fn returns a commit message, exactly those deletions are allowed.
-func (g *Guard) Resolve(dryRun bool, fn func(Missing) (message string, err error)) error {
-	return g.whileHeld(func(_ local.Held, c census) error {
-		message, err := fn(c.Missing)
+// Resolve calls fn with the held deletions, if there are any, and with the way to take back those that were
+// sent. Unless fn fails or dryRun is set, the hold then ends. If fn returns a commit message, exactly the
+// held deletions are allowed.
+func (g *Guard) Resolve(dryRun bool, fn func(Missing, TakeBack) (message string, err error)) error {
+	return g.whileHeld(func(h local.Held, c census) error {
+		sent, err := g.readSent(h)
+		if err != nil {
+			return err
+		}
+		message, err := fn(c.Missing, sent)
 		if err != nil {
 			return err
 		}
@@ -309,6 +357,11 @@ func (g *Guard) whileHeld(fn func(local.Held, census) error) error {
 	h := g.Held()
 	if h == nil {
 		return nil
+	}
+	if !g.hasReadSent {
+		if _, err := g.readSent(*h); err != nil {
+			return err
+		}
 	}
 	f, err := g.ws.Open()
 	if err != nil {

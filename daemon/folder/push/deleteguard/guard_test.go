@@ -197,7 +197,7 @@ var cases = map[string]func(f folder, all []id.Path){
 	"approval covers only what was missing": func(f folder, all []id.Path) {
 		f.review(f.unlink(all), 0, "held")
 		others := f.fill("f%d", 60)
-		f.must(f.guard.Resolve(false, func(deleteguard.Missing) (string, error) { return "allowed", nil }))
+		f.must(f.guard.Resolve(false, func(deleteguard.Missing, deleteguard.TakeBack) (string, error) { return "allowed", nil }))
 		f.review(all, 0, "immediate")
 		f.review(f.unlink(others), 0, "held")
 	},

@@ -3,6 +3,7 @@ package outbox
 import (
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -19,6 +20,15 @@ func (o *Outbox) TrackAppended() error {
 	}
 	o.tracked = max(o.tracked, last)
 	return nil
+}
+
+// Append is like Add for a save that did not come from the disk. Its changes are installed even without a leader.
+func (o *Outbox) Append(b *local.Batch, cmd command.CommitCmd) error {
+	tx := o.lane.Begin()
+	defer tx.Abort()
+	tx.MarkAppended(b)
+	_, err := o.addIn(tx, b, cmd)
+	return err
 }
 
 // trackRest tracks the stored proposals that follow those which the outbox knows.

@@ -1,15 +1,13 @@
 package recovery
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/folder/local"
-	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/deleteguard"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/outbox"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
@@ -40,7 +38,7 @@ func (b Backup) Retraction(ws *workspace.Workspace) (out Retraction, err error) 
 	if stored.Interrupted.IsZero() {
 		return out, nil
 	}
-	view, err := viewWithQueue(ws)
+	view, err := outbox.View(ws)
 	if err != nil {
 		return out, err
 	}
@@ -60,7 +58,8 @@ func (b Backup) Retraction(ws *workspace.Workspace) (out Retraction, err error) 
 		if commit.Node != ws.Self {
 			continue
 		}
-		isOrdinaryEdit := commit.Origin == command.OriginEdit && commit.Message != retractMessage
+		isRepair := commit.Message == retractMessage || commit.Message == deleteguard.TakeBackMessage
+		isOrdinaryEdit := commit.Origin == command.OriginEdit && !isRepair
 		if !isOrdinaryEdit || next.Sub(commit.Saved) > restorePause {
 			break
 		}
@@ -90,22 +89,6 @@ func (r *Retraction) add(f id.Folder, changes []entry.Change) {
 			r.Files++
 		}
 	}
-}
-
-// viewWithQueue returns the history with the folder's queued commits.
-func viewWithQueue(ws *workspace.Workspace) (*meta.View, error) {
-	var queue []meta.QueuedCommit
-	err := ws.Local.Queue(ws.ID, 1, func(it local.Item) error {
-		cmd, err := propose.Decode(it.Body)
-		if commit, ok := cmd.(command.CommitCmd); ok {
-			queue = append(queue, meta.QueuedCommit{Sequence: it.Sequence, CommitCmd: commit})
-		}
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("read the queue: %w", err)
-	}
-	return ws.Machine.ViewWith(ws.Self, queue)
 }
 
 // invert returns the changes that undo a revision. ok is false unless the restore explains all of it.

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/deleteguard"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/outbox"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/recovery"
@@ -163,10 +164,18 @@ func (g *Guard) Check() error {
 	return g.compareGenerations()
 }
 
-// CatchUpMoved catches up without asking if Check has let an older directory pass. It adds commits
-// to queue, which nothing else may use meanwhile.
+// CatchUpMoved takes back the deletions that a move of the folder has caused, and catches up without asking
+// if Check has let an older directory pass. It adds commits to queue, which nothing else may use meanwhile.
 func (g *Guard) CatchUpMoved(ctx context.Context, queue *outbox.Outbox) error {
-	if err := g.Check(); err != nil {
+	mapping, _, err := g.ws.Local.Folder(g.ws.ID)
+	if err != nil {
+		return fmt.Errorf("read whether the folder was moved: %w", err)
+	}
+	if !mapping.Moved {
+		return g.compareGenerations()
+	}
+	// Otherwise the files that the move has deleted would look outdated, and be set aside.
+	if err := deleteguard.TakeBackMoved(g.ws, queue); err != nil {
 		return err
 	}
 	backup, err := g.backup(ctx)

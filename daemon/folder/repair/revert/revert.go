@@ -28,9 +28,14 @@ var ErrNothingHeld = errors.New("no changes are held for approval")
 
 // Result describes what was reverted.
 type Result struct {
-	Restored int    // paths that come back from history
+	Restored int    // files that come back from history
 	SetAside int    // paths that are moved to Where
 	Where    string // relative to the root
+	// Skipped counts the files of a mass deletion that cannot come back: another machine has deleted them too,
+	// newer files have their paths, or history has lost their content.
+	Skipped int
+	// Awaited has the files and symlinks that the folder has yet to install.
+	Awaited []entry.ID
 }
 
 // FindIntact returns the stats of the files among paths that still have their synced content. It reads
@@ -86,7 +91,6 @@ func (r *Result) Apply(ws *workspace.Workspace, paths []id.Path, intact map[id.P
 	// Sort the paths. Those in untrack lose their rows, so the head's entries arrive as if they were new.
 	// Those in edited keep their rows, marked as off disk. Those in aside have something in the way.
 	var untrack, edited, aside []id.Path
-	restored := 0
 	for _, p := range paths {
 		st, err := workspace.Lstat(f, p)
 		row := tree.Lookup(p)
@@ -120,11 +124,7 @@ func (r *Result) Apply(ws *workspace.Workspace, paths []id.Path, intact map[id.P
 		if err != nil {
 			return fmt.Errorf("revert %q: %w", string(p), err)
 		}
-		if row.Exists() { // A changed file is both set aside and restored.
-			restored++
-		}
 	}
-	r.Restored = restored
 	r.SetAside = len(aside)
 	if dryRun {
 		return nil
