@@ -244,7 +244,7 @@ func (s *Service) Show(_ context.Context, r api.ConflictRequest) (d api.Conflict
 	d.Resolved = revisions.PublicNumber(folder, x.ResolvedAt)
 	d.ThisMachine = s.members.Name(s.self)
 	for to, y := range map[**api.ConflictSide]meta.Version{&d.Base: sides.Base, &d.Current: sides.Current, &d.Other: sides.Other} {
-		if *to, err = s.conflictSide(folder, y); err != nil {
+		if *to, err = s.conflictSide(folder, x, y); err != nil {
 			return d, err
 		}
 	}
@@ -252,16 +252,16 @@ func (s *Service) Show(_ context.Context, r api.ConflictRequest) (d api.Conflict
 	return d, nil
 }
 
-func (s *Service) conflictSide(folder *meta.FolderView, y meta.Version) (*api.ConflictSide, error) {
+func (s *Service) conflictSide(folder *meta.FolderView, x meta.Conflict, y meta.Version) (*api.ConflictSide, error) {
 	if y.Entry.Kind == entry.Absent {
 		return nil, nil
 	}
-	c, _, err := folder.Commit(y.Revision)
+	by, saved, err := saveOf(folder, x, y)
 	if err != nil {
 		return nil, err
 	}
 	out := &api.ConflictSide{
-		Revision: revisions.PublicNumber(folder, y.Revision), Time: c.Time, Node: s.members.NameInHistory(c.Node),
+		Revision: revisions.PublicNumber(folder, y.Revision), Time: saved, Node: s.members.NameInHistory(by),
 		Kind: y.Entry.Kind.String(), Size: y.Entry.Size, Mode: fmt.Sprintf("%04o", y.Entry.Mode),
 	}
 	out.Path, out.PathB64 = api.EncodePath(string(y.Path))

@@ -92,7 +92,7 @@ function Conflict({ conflict, onResolved }) {
         <div>
           <h3>${base ? `What ${author} changed` : `From ${author}`}</h3>
           <p class="muted">
-            ${side ? `${place} · ${dateTime(side.time)} · ${side.kind === "file" ? bytes(side.size) : side.kind}` : "Deleted"}
+            ${side ? `${place} · saved ${dateTime(side.time)} · ${side.kind === "file" ? bytes(side.size) : side.kind}` : "Deleted"}
           </p>
         </div>
         <div class="inline">
