@@ -43,9 +43,11 @@ with the reason.
 
 Use --check for monitoring. It fails if too few machines are online, a folder is
 halted or paused, changes are blocked or need your decision, a conflict is open,
-data is corrupt, a full disk leaves history with too few copies, or an online
-machine has been behind for an hour without progress. Halted folders and blocked
-changes on other online machines fail the check too. Work in progress does not.
+data is corrupt or lost, a full disk leaves history with too few copies, or an
+online machine has been behind for an hour without progress. So does a backup
+that fails, or has lacked a change for a week (30 days for a disk that may be
+unplugged). Halted folders and blocked changes on other online machines fail the
+check too. Work in progress does not.
 If another machine erases history, the check fails until you dismiss the alert.
 It also fails while a mount has left files unsaved.`,
 		Example: `  lockstep status
@@ -252,7 +254,7 @@ func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 		output.Wrap(w, "         ", 9, output.OneLine(render.Text(summary.LostBackup(backup))))
 	}
 	saysSo := slices.ContainsFunc(st.NoticeReasons, func(r *reason.Reason) bool { return r.Is(reason.OwnFolderNotBackedUp) })
-	if lacksBackup(st) && !saysSo {
+	if lacksBackup(st) && !saysSo && !st.Cluster.Halted { // A halted node does not list its backups.
 		output.Wrap(w, "         ", 9, "no backup; add one with `lockstep backup add`")
 	}
 	writeScrub(w, st.Scrub)

@@ -198,8 +198,9 @@ type Backup struct {
 	Name   string `json:"name"`
 	Writer string `json:"writer"` // the node that has its credentials
 	// URL is reported only by the writer.
-	URL   string         `json:"url,omitempty"`
-	State BackupState    `json:"state"`
+	URL   string      `json:"url,omitempty"`
+	State BackupState `json:"state"`
+	// Cause says why it has failed. In another state, it is set if the backup has been behind for too long.
 	Cause *reason.Reason `json:"cause,omitempty"`
 	// Removable is true for a disk that may be unplugged. It does not count as a copy.
 	Removable bool `json:"removable,omitempty"`

@@ -10,9 +10,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
-// staleDiskAge is how old the backup on an unplugged disk gets before the user is asked to plug the disk in.
-const staleDiskAge = 30 * 24 * time.Hour
-
 func checkBackups(f Facts) (out []api.Finding) {
 	if name := f.Node.Superseded; name != "" {
 		r := summary.Superseded(name)
@@ -31,9 +28,6 @@ func checkBackups(f Facts) (out []api.Finding) {
 			}
 		case r.State == api.BackupUnplugged:
 			x = note("%s", render.Unplugged(r.Writer, r.Saved, time.Now()))
-			if r.Behind > 0 && time.Since(r.Saved) > staleDiskAge {
-				x = withFix(x, "it has none of the changes of the last 30 days; plug it into %s", r.Writer)
-			}
 		case r.State == api.BackupOffline:
 			x = withFix(note("%s, which makes it, is offline", r.Writer), render.FixWriterOffline)
 		}

@@ -190,6 +190,9 @@ func (s *Service) List() (out []api.Backup, err error) {
 					r.Cause.Detail = failure.Error()
 				}
 			}
+			if r.Cause == nil {
+				r.Cause = s.overdue(r, k.ID, all)
+			}
 			out = append(out, r)
 		}
 	}
@@ -198,6 +201,7 @@ func (s *Service) List() (out []api.Backup, err error) {
 			if k.IsBackup() && !listed[k.ID] {
 				r := describe(k)
 				r.Bytes, r.Saved = s.lastKnown(k, all)
+				r.Cause = s.overdue(r, k.ID, all)
 				out = append(out, r)
 			}
 		}

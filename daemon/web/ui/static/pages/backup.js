@@ -85,7 +85,7 @@ export function NoBackup({ status }) {
       ${lack} ${risk} <a href="#/backup">${hasBackup ? "See your backups" : "Add a backup"}</a>
     </p>`;
   }
-  if (!hasOwnFolder || hasBackup) return null;
+  if (!hasOwnFolder || hasBackup || status.cluster.halted) return null; // A halted machine lists no backups.
   return html`<p class="muted reminder">Your files have no backup. <a href="#/backup">Add a backup</a></p>`;
 }
 
@@ -94,7 +94,8 @@ const states = {
   current: { tone: "good", label: "Up to date" },
   behind: { label: "Catching up" },
   failed: { tone: "bad", label: "Not working" },
-  full: { tone: "bad", label: "Full" },
+  remote_full: { tone: "bad", label: "Full" },
+  remote_overdue: { tone: "bad", label: "Out of date" },
   offline: { label: "Its machine is offline" },
   unplugged: { label: "Unplugged" },
 };
@@ -116,13 +117,14 @@ const troubles = {
 function troubleOf({ state, cause, writer }) {
   if (state === "unplugged") return `It catches up when you plug it into ${writer}`;
   if (!cause) return "";
+  if (cause.code === "remote_overdue") return `It catches up while ${writer} is on, connected and not paused`;
   return troubles[cause.code] ?? cause.detail ?? `The Backup page of ${writer} says why`;
 }
 
 /** @param {{backup: Api.Backup, status: Api.StatusResponse}} props */
 function BackupRow({ backup, status }) {
   const { name, writer, url, state, cause, stored_bytes, saved } = backup;
-  const isFull = cause?.code === "remote_full";
+  const badge = states[cause?.code ?? ""] ?? states[state];
   // Only the machine that makes a backup knows where it is, and has its credentials.
   const isMadeHere = Boolean(url);
   const maker = isMadeHere ? "Made by this machine" : `Made by ${writer}, where you can test or remove it`;
@@ -141,7 +143,7 @@ function BackupRow({ backup, status }) {
   return html`<li>
     <span class="tile neutral"><${Icon} name="hard-drive" /></span>
     <div class="grow">
-      <div class="inline"><span class="title">${name}</span><${Badge} ...${states[isFull ? "full" : state]} /></div>
+      <div class="inline"><span class="title">${name}</span><${Badge} ...${badge} /></div>
       ${age} ${backup.only_copy && html`<p>It has the only copy of the folders that ${writer} does not sync.</p>`}
       <p class="muted">${facts.filter(Boolean).join(" · ")}</p>
       <p><${Sentence} text=${troubleOf(backup)} /></p>

@@ -1,0 +1,29 @@
+package reason
+
+// Protection that has stopped working, although no operation has failed.
+var (
+	// BackupOverdue is a cause of BackupProblem. at: since when the backup has lacked a change.
+	BackupOverdue = define2("remote_overdue", node, at, Message{
+		Text: "it lacks changes that are as old as {time:day}",
+		Advice: "leave {node} switched on, connected and unpaused until the backup has caught up, " +
+			"and if the backup is a disk, plug it in there",
+	})
+	StoppedHistoryLost = define("stopped_history_lost", Message{
+		Text: "this machine has stopped syncing, because its history is lost: the log and the metadata in its home " +
+			"directory are missing or damaged, and there is no other machine to get them from",
+		Advice: "your files are untouched; run `lockstep machine leave --force --yes`, and then set this machine up " +
+			"again: from a backup with `lockstep backup recover LOCATION --to NEW-DIRECTORY`, " +
+			"or without the older versions with `lockstep up PATH`",
+	})
+	// path: the folder's directory. home: the other daemon's.
+	RootInUse = define2("root_in_use", path, text("home"), Message{
+		Text: "the directory {path} is already synced by another Lockstep on this computer, whose home directory is {home:quoted}",
+		Advice: "only one may sync a directory; give this one another directory, or first remove the folder from " +
+			"the other one",
+	})
+	DevicesUnserved = define("devices_unserved", Message{
+		Text: "people cannot reach their files, because none of your machines serves their phones, browsers and apps",
+		Advice: "on the machine that stays on, run `lockstep public on HOST`, or `lockstep public on --lan` for your " +
+			"home network only; unless its address is the same as before, each device then needs a new code",
+	})
+)
