@@ -23,7 +23,8 @@ func newDoctorCommand(a *app) *cobra.Command {
 collisions, connections to other machines, clocks and the quorum, and suggest a
 fix for each problem. Some checks are skipped if the daemon is not running.
 
-The exit code is 5 if a problem is found.`,
+The exit code is 5 if a problem is found. That includes all that fails
+"lockstep status --check", except a pause or an open conflict.`,
 		Example: `  lockstep doctor --all`,
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return runDoctor(cmd.Context(), a, all) },

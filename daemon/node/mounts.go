@@ -9,7 +9,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 )
 
-// withMounts adds the machine's mounts to the status of a service, whether or not its node runs.
+// withMounts adds the machine's mounts to the status of a service, whether or not its node runs. Its diagnosis
+// covers that whole status.
 type withMounts struct {
 	home    home.Dir
 	service api.Service
@@ -17,6 +18,11 @@ type withMounts struct {
 
 // Do implements api.Service.
 func (w withMounts) Do(ctx context.Context, c *api.Call) error {
+	if c.Op == api.OpDoctor.Operation {
+		report, err := diagnose(ctx, w, w.service)
+		*c.Result.(*api.DoctorReport) = report
+		return err
+	}
 	if err := w.service.Do(ctx, c); err != nil {
 		return err
 	}

@@ -190,7 +190,15 @@ var checks = []check{
 }
 
 // Run runs all checks.
-func Run(f Facts) api.DoctorReport {
+func Run(f Facts) api.DoctorReport { return run(checks, f) }
+
+// RunHalted runs the one check that concerns a daemon whose node has halted. It needs only f.Proxy.
+func RunHalted(f Facts) api.DoctorReport {
+	f.Running = true
+	return run([]check{{name: api.CheckProxy, run: checkProxy}}, f)
+}
+
+func run(checks []check, f Facts) api.DoctorReport {
 	r := api.DoctorReport{Running: f.Running}
 	for _, c := range checks {
 		var found []api.Finding

@@ -1,0 +1,43 @@
+package summary
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
+
+func TestNoticesOfBrokenProtectionAreProblems(t *testing.T) {
+	t.Parallel()
+	missing := reason.ChunksMissing(1, 2)
+	for notice, want := range map[*reason.Reason]int{
+		missing: 1,
+		reason.GCBlocked(reason.VersionsAffected([]string{"docs:a@1"}, missing)): 1,
+		reason.HistoryDiskFull("docs"):                                           1,
+		reason.AppFilesLost("sam", 2):                                            1,
+		reason.AppsAwaitHistory([]string{"laptop"}):                              1,
+		reason.DriveSavesRefused("docs", "no"):                                   1,
+		reason.SiteUnaware("nas"):                                                1,
+		reason.ChunksRepaired(2):                                                 0,
+		reason.AppsAwaitStart():                                                  0,
+		reason.OwnFolderNotBackedUp("sam"):                                       0,
+	} {
+		st := api.Status{Cluster: api.ClusterStatus{HasQuorum: true}, NoticeReasons: []*reason.Reason{notice}}
+		if got := Problems(st, time.Now()); len(got) != want {
+			t.Errorf("the notice %v gives the problems %v, want %d", notice, got, want)
+		}
+	}
+}
+
+func TestHistoryThatNobodyStoresIsAProblem(t *testing.T) {
+	t.Parallel()
+	copies := &api.Replication{Reasons: []*reason.Reason{reason.NoKeepers("docs")}}
+	for head, want := range map[uint64]int{0: 0, 1: 1} {
+		folder := api.FolderStatus{Name: "docs", HeadRevision: head, Replication: copies}
+		st := api.Status{Cluster: api.ClusterStatus{HasQuorum: true}, Folders: []api.FolderStatus{folder}}
+		if got := Problems(st, time.Now()); len(got) != want {
+			t.Errorf("revision %d gives the problems %v, want %d", head, got, want)
+		}
+	}
+}
