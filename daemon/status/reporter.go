@@ -197,6 +197,11 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		return st, err
 	}
 	addGuests(&st, shares, time.Now())
+	unserved, err := unservedNotices(v, self, st.Node, shares, time.Now())
+	if err != nil {
+		return st, err
+	}
+	st.NoticeReasons = append(st.NoticeReasons, unserved...)
 	all, err := v.Folders()
 	if err != nil {
 		return st, err

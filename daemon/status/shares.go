@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -9,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/history/linkroot"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -33,6 +35,23 @@ func addGuests(st *api.Status, shares []cluster.NamedShare, now time.Time) {
 	for i := range st.Folders {
 		st.Folders[i].Guests = guests[st.Folders[i].Name]
 	}
+}
+
+// unservedNotices says that people have devices that may connect, but no machine to connect to. That follows a
+// recovery, which does not bring back the lost machine's address. node describes this machine, whose ID is self.
+func unservedNotices(
+	v *meta.View, self id.Node, node api.NodeStatus, shares []cluster.NamedShare, now time.Time,
+) ([]*reason.Reason, error) {
+	mayConnect := func(s cluster.NamedShare) bool { return s.Kind.IsCredential() && s.State(now) == meta.ShareActive }
+	if node.Public != nil || !slices.ContainsFunc(shares, mayConnect) {
+		return nil, nil
+	}
+	members, err := v.Members().All()
+	servesInstead := func(m command.NodeRecord) bool { return m.ID != self && m.PublicURL != "" }
+	if err != nil || slices.ContainsFunc(members, servesInstead) {
+		return nil, err
+	}
+	return []*reason.Reason{reason.DevicesUnserved()}, nil
 }
 
 // suspensionNotices returns the notices that tell the owner how to resume suspended shares: one for each suspended

@@ -394,7 +394,29 @@ func (s *Service) change(
 	if cmd.Op == command.ShareRevoke || isLowered(share, changed) {
 		out.Warnings = s.opts.Revocations.Await(ctx, changed)
 	}
+	if cmd.Resume {
+		out.Warnings = append(out.Warnings, s.unserved(changed.Kind)...)
+	}
 	return out, nil
+}
+
+// unserved warns that a share of the given kind cannot be used although it is active, because no machine that is
+// online serves it.
+func (s *Service) unserved(kind command.ShareKind) []api.SiteWarning {
+	sites, err := s.opts.Sites.All()
+	isOnline := func(at site.Site) bool { return at.Online }
+	var notes api.Serving
+	switch {
+	case kind == command.ShareWithGuest, slices.ContainsFunc(sites, isOnline):
+	case err != nil: // The share has been changed, and failures of the store are reported elsewhere.
+	case len(sites) > 0:
+		notes.Warn(reason.SiteOffline(sites[0].Machine))
+	case kind == command.ShareLogin, kind == command.ShareLink:
+		notes.Warn(s.noSite())
+	default:
+		notes.Warn(reason.DevicesUnserved())
+	}
+	return notes.Warnings
 }
 
 // isLowered reports whether a change to a share has reduced its rights: it has lost the right to write or to send

@@ -304,6 +304,9 @@ func (p People) Set(ctx context.Context, r api.PersonSetRequest) (none api.Chang
 	if hasLostRights(before, after) {
 		changed.Warnings = p.opts.Revocations.Await(ctx, person)
 	}
+	if len(wanted) > 0 && len(after.Devices) > 0 {
+		changed.Warnings = append(changed.Warnings, p.shares.unserved(person.Kind)...)
+	}
 	return changed, nil
 }
 

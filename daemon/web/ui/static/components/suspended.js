@@ -5,7 +5,7 @@ import { useLoad } from "../lib/hooks.js";
 import { deviceTitle, hasOnlyPausedDevices, isLockedOut, linkTitle } from "../lib/person.js";
 import { folderURL } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
-import { Button, Dialog, notify, openDialog } from "./actions.js";
+import { Button, Dialog, notify, notifyFailure, openDialog } from "./actions.js";
 import { Checkbox, Notice } from "./basic.js";
 import { RevokeShareDialog } from "./revoked.js";
 import { nameOf, titleIn } from "./terms.js";
@@ -17,7 +17,7 @@ import { nameOf, titleIn } from "./terms.js";
  * @property {string} key
  * @property {string} text
  * @property {string} origin
- * @property {() => Promise<unknown>} resume
+ * @property {() => Promise<{warnings?: Api.SiteWarning[] | null}>} resume
  * @property {Api.ShareName} [link]
  */
 
@@ -182,8 +182,11 @@ export function ResumePeople() {
 /** @param {Suspended[]} items @param {() => void} changed is called even if only some were resumed. */
 async function resumeAll(items, changed) {
   try {
-    for (const item of items) await item.resume();
-    notify("Resumed what you selected");
+    const results = [];
+    for (const item of items) results.push(await item.resume());
+    const [warning] = results.flatMap(({ warnings }) => warnings ?? []);
+    if (warning) notifyFailure({ message: `Resumed, but ${warning.message}`, hint: warning.hint });
+    else notify("Resumed what you selected");
   } finally {
     changed();
   }
