@@ -17,7 +17,8 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher"
 )
 
-// HaltError explains a halt that the user can fix: a missing root or marker, a restored root, or a full disk.
+// HaltError explains a halt that the user can fix: a missing root or marker, a restored root, a root that
+// another daemon syncs, or a full disk.
 type HaltError struct {
 	Reason *reason.Reason
 	cause  error
@@ -80,6 +81,19 @@ func isDenied(root string) bool {
 	_, err := os.ReadDir(root)
 	return errors.Is(err, fs.ErrPermission)
 }
+
+// Refuse takes the place of Run, and leaves the engine halted for the given reason without touching the directory.
+func (e *Engine) Refuse(why *reason.Reason) {
+	defer close(e.board.stopped)
+	err := &HaltError{Reason: why, cause: errRefused}
+	e.board.update(func(s *snapshot) {
+		s.phase = StateHalted
+		s.err = err
+	})
+	e.ws.Log.Error("folder halted", "root", e.ws.Root, "error", err)
+}
+
+var errRefused = errors.New("the folder was not started")
 
 // Halted reports whether the engine has halted.
 func (e *Engine) Halted() bool { return e.board.get().phase == StateHalted }

@@ -11,8 +11,10 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/mounts"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -98,11 +100,11 @@ func (m *Manager) CheckRoot(root string) error {
 // checkRoot verifies that root is a directory that overlaps neither the home directory nor
 // another folder, and has no marked ancestor. The caller must hold changeMu.
 func (m *Manager) checkRoot(root string, own ...id.Folder) error {
-	mappings, err := m.local.Folders()
+	synced, err := m.local.Folders()
 	if err != nil {
 		return err
 	}
-	others := slices.DeleteFunc(mappings, func(f local.Folder) bool { return slices.Contains(own, f.ID) })
+	others := slices.DeleteFunc(synced, func(f local.Folder) bool { return slices.Contains(own, f.ID) })
 	return checkPlace(m.home, root, others)
 }
 
@@ -140,6 +142,9 @@ func checkPlace(h home.Dir, root string, others []local.Folder) error {
 		case around:
 			return fmt.Errorf("the synced folder %s is inside %s; folders cannot be nested", mapping.Root, root)
 		}
+	}
+	if inUse := mappings.InUse(h, root); inUse != nil {
+		return reason.Because(inUse, inUse)
 	}
 	if err := checkNoBackupIn(h, root); err != nil {
 		return err
@@ -293,7 +298,9 @@ func checkMarker(root string, f id.Folder) error {
 		return fmt.Errorf("read folder marker: %w", err)
 	}
 	if other := strings.TrimSpace(string(data)); other != f.String() {
-		return fmt.Errorf("%s %w (%s); if that folder is no longer synced there, remove %s and try again", root, errMarked, other, folder.MarkerPath(root))
+		return fmt.Errorf("%s %w (%s); if that folder's history is not on this machine, as after the loss of Lockstep's home "+
+			"directory, join your other machines or recover from a backup; to sync these files without it, remove %s and try again",
+			root, errMarked, other, folder.MarkerPath(root))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
 	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
@@ -106,14 +107,12 @@ func (s *supervisor) supervise(ctx context.Context, r *runner) {
 			return // it was removed
 		}
 		started := time.Now()
-		own := rootdir.Find(s.opts.Home, r.root).Own()
-		if err := hideFromExplorer(own, r.id); err != nil {
-			s.opts.Log.Warn("cannot hide .lockstep", "folder", r.id, "root", r.root, "error", err)
+		if inUse := mappings.InUse(s.opts.Home, r.root); inUse != nil {
+			engine.Refuse(inUse)
+		} else {
+			s.prepareRoot(r)
+			_ = engine.Run(ctx) // the engine logs the error and reports it in the status
 		}
-		if err := hideFromGit(own, r.id); err != nil {
-			s.opts.Log.Warn("cannot write .lockstep/.gitignore", "folder", r.id, "root", r.root, "error", err)
-		}
-		_ = engine.Run(ctx) // the engine logs the error and reports it in the status
 		s.opts.Changed()
 		if time.Since(started) > maxRetry {
 			pauses.Reset() // It had been healthy.
@@ -129,12 +128,31 @@ func (s *supervisor) supervise(ctx context.Context, r *runner) {
 			}
 			if err := engine.CheckRoot(); err != nil {
 				engine.StillHalted(err)
-			} else if !engine.RestoreGuard().AwaitsChoice() && diskguard.CheckSpace(s.opts.Home) == nil {
+				continue
+			}
+			isFree := mappings.InUse(s.opts.Home, r.root) == nil
+			if isFree && !engine.RestoreGuard().AwaitsChoice() && diskguard.CheckSpace(s.opts.Home) == nil {
 				break
 			}
 		}
 		s.folders.renewEngine(r)
 		s.opts.Changed()
+	}
+}
+
+// prepareRoot claims a folder's directory, and hides its .lockstep directory. The folder can sync without either.
+func (s *supervisor) prepareRoot(r *runner) {
+	own := rootdir.Find(s.opts.Home, r.root).Own()
+	if folder.CheckRoot(own, r.id) == nil { // never write into an unmounted root
+		if err := mappings.Claim(s.opts.Home, r.root); err != nil {
+			s.opts.Log.Warn("cannot write .lockstep/home", "folder", r.id, "root", r.root, "error", err)
+		}
+	}
+	if err := hideFromExplorer(own, r.id); err != nil {
+		s.opts.Log.Warn("cannot hide .lockstep", "folder", r.id, "root", r.root, "error", err)
+	}
+	if err := hideFromGit(own, r.id); err != nil {
+		s.opts.Log.Warn("cannot write .lockstep/.gitignore", "folder", r.id, "root", r.root, "error", err)
 	}
 }
 

@@ -54,7 +54,7 @@ func removeMarkers(h home.Dir) {
 	folders, _ := mappings.ToKeep(h, nil)
 	for _, f := range folders {
 		_ = rootdir.Find(h, f.Root).RemoveAnnex() // Adding the directory tries again.
-		if folder.CheckRoot(f.Root, f.ID) == nil {
+		if folder.CheckRoot(f.Root, f.ID) == nil && mappings.InUse(h, f.Root) == nil {
 			_ = fileops.Remove(folder.MarkerPath(f.Root))
 		}
 	}
