@@ -100,6 +100,11 @@ func Run(ctx context.Context, o RunOptions) error {
 		return err
 	}
 	defer release()
+	watch, err := h.Watch()
+	if err != nil {
+		return err
+	}
+	defer watch.Close()
 	if err := recovery.ClearScratch(h); err != nil {
 		return err
 	}
@@ -109,6 +114,7 @@ func Run(ctx context.Context, o RunOptions) error {
 	}
 
 	d := &daemon{opts: o, home: h, started: time.Now(), record: status.NewRunRecord(o.Home), diskErrors: &status.DiskErrors{}}
+	d.watch = watch
 	d.live = config.NewLive(settings)
 	d.log = slog.New(d.diskErrors.Handler(o.Log.Handler()))
 	defer context.AfterFunc(ctx, func() { _ = d.closeControl() })() // New clients then fail fast.
@@ -128,6 +134,7 @@ func Run(ctx context.Context, o RunOptions) error {
 type daemon struct {
 	opts       RunOptions
 	home       home.Dir
+	watch      *home.Watch
 	log        *slog.Logger
 	record     *status.RunRecord
 	diskErrors *status.DiskErrors
@@ -165,6 +172,9 @@ func (d *daemon) run(ctx context.Context, fatal func(error)) error {
 	}
 	for {
 		restart, err := d.runOnce(ctx, fatal)
+		if lost := d.watch.Check(); lost != nil { // A repair would change a directory that this daemon has not locked.
+			return lost
+		}
 		quarantined, qerr := quarantine.MoveIfCorrupt(d.home, err, d.log)
 		switch {
 		case qerr != nil:
@@ -255,7 +265,7 @@ func (d *daemon) newEnvironment(fatal func(error)) (*environment, error) {
 		home: d.home, cfg: cfg.WithSettings(settings), settings: settings, live: d.live,
 		log: d.log, now: d.opts.now, started: time.Now(), changes: status.NewNotifier(),
 		failed: make(signal[error], 1), corrupt: make(signal[*quarantine.CorruptError], 1), fatal: fatal,
-		pause: d.pause, metered: d.metered,
+		pause: d.pause, metered: d.metered, watch: d.watch,
 	}
 	return env, nil
 }

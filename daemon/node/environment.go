@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"log/slog"
 	"path/filepath"
 	"time"
@@ -20,6 +21,7 @@ import (
 // It is complete before the first layer is built.
 type environment struct {
 	home     home.Dir
+	watch    *home.Watch
 	cfg      home.Config
 	settings config.Config // config.toml
 	live     *config.Live  // for the settings that apply at once
@@ -49,6 +51,16 @@ func (env *environment) loadIdentity() error {
 	env.ident = ident
 	env.self = ident.ID()
 	return nil
+}
+
+// guardHome abandons the node if its home directory is lost. An orderly shutdown could hang, because the stores
+// cannot write their files.
+func (env *environment) guardHome(ctx context.Context) error {
+	err := env.watch.AwaitLoss(ctx)
+	if err != nil {
+		env.fatal(err)
+	}
+	return err
 }
 
 // reportCorruption returns the callback with which an open store stops the node and has itself quarantined.

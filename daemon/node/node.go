@@ -70,6 +70,9 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
+	if err := checkLoneHistory(env, stores, network); err != nil {
+		return errors.Join(err, listener.Close())
+	}
 	consensus, err := newConsensusLayer(env, stores, network)
 	if err != nil {
 		return errors.Join(err, listener.Close())
@@ -149,6 +152,7 @@ func (n *node) serve(ctx context.Context, serveAPI func(context.Context, api.Han
 	services, servicesCtx := errgroup.WithContext(ctx)
 	startAll(servicesCtx, services,
 		func(ctx context.Context) error { return n.waitForFailure(ctx, networkCtx.Done()) },
+		n.guardHome,
 		n.runCluster,
 		func(ctx context.Context) error { return n.detector.FindOriginal(ctx, n.previousAddresses) },
 		joinServer.Run,

@@ -13,6 +13,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 )
 
+// ErrNoState is returned by Recover if neither the store nor the log has any state.
+var ErrNoState = errors.New("this node has no cluster state to recover from")
+
 // Recover makes this node the only member of its cluster. It treats every entry in the local
 // log as committed. If the Raft state is missing, stale or corrupt, it is rebuilt from the
 // store.
@@ -73,7 +76,7 @@ func (s *storage) continueAlone(o Options) error {
 	}
 	applied := s.m.AppliedIndex()
 	if applied == 0 {
-		return errors.New("this node has no cluster state to recover from")
+		return ErrNoState
 	}
 	if o.BeforeRecover != nil {
 		if err := o.BeforeRecover(); err != nil {

@@ -2,6 +2,7 @@ package rejoin
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"time"
 
@@ -22,8 +23,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// recoverAlone makes this node the only member of the cluster.
-func (n *stoppedNode) recoverAlone(c *cluster.FatalError) error {
+// recoverAlone makes this node the only member of the cluster. If no history is left, it reports that until ctx is
+// done. The recovery then stays pending, so the next start says the same, unless the stores have been put back.
+func (n *stoppedNode) recoverAlone(ctx context.Context, c *cluster.FatalError) error {
 	n.setStatus(reason.StoppedRecovering(c.Reason))
 	n.releaseStores()
 	if err := BeginRecover(n.home, c); err != nil {
@@ -39,9 +41,14 @@ func (n *stoppedNode) recoverAlone(c *cluster.FatalError) error {
 	if err == nil {
 		return endRecover(n.home)
 	}
+	if errors.Is(err, raftnode.ErrNoState) {
+		n.setStatus(reason.StoppedHistoryLost())
+		<-ctx.Done()
+		return nil
+	}
 	quarantined, moveErr := quarantine.MoveIfCorrupt(n.home, err, n.log)
 	if quarantined {
-		return n.recoverAlone(c)
+		return n.recoverAlone(ctx, c)
 	}
 	return errors.Join(err, moveErr)
 }
@@ -118,9 +125,13 @@ func (n *stoppedNode) recoverRaft(metaStore *store.Store, machine *meta.StateMac
 // node: whoever did so must not be able to follow it.
 func (n *stoppedNode) prepareMembers(machine *meta.StateMachine, removeOthers bool) error {
 	v := machine.View()
+	info, infoErr := v.Cluster()
 	self, member, err := v.Members().Get(n.self)
-	if err := errors.Join(err, v.Close()); err != nil {
+	if err := errors.Join(infoErr, err, v.Close()); err != nil {
 		return err
+	}
+	if info.ID.IsZero() { // The log had only the entry with which Raft begins.
+		return raftnode.ErrNoState
 	}
 	if member && !removeOthers {
 		return nil

@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
@@ -145,8 +146,8 @@ func newStoppedNode(h home.Dir, o Options, c *cluster.FatalError) (*stoppedNode,
 	return n, nil
 }
 
-// load reads the members and folders. If the metadata store is unreadable, folders are named by
-// their IDs.
+// load reads the members and folders. If the metadata store is unreadable, folders get the names
+// that were last saved.
 func (n *stoppedNode) load() (err error) {
 	l, err := local.Open(n.home.LocalDir(), local.Options{Log: n.log, Fatal: n.fatal})
 	if err != nil {
@@ -173,11 +174,13 @@ func (n *stoppedNode) load() (err error) {
 		return err
 	}
 	err = n.readMetadata()
+	savedNames := make(map[id.Folder]string)
+	for _, f := range mappings.List(n.home) {
+		savedNames[f.ID] = f.Name
+	}
 	for _, f := range maps {
 		st := api.FolderStatus{Name: n.folderNames[f.ID], ID: f.ID.String(), Path: f.Root, State: api.StateHalted}
-		if st.Name == "" {
-			st.Name = st.ID
-		}
+		st.Name = cmp.Or(st.Name, savedNames[f.ID], st.ID)
 		n.folders = append(n.folders, st)
 	}
 	slices.SortFunc(n.folders, func(a, b api.FolderStatus) int { return strings.Compare(a.Name, b.Name) })
@@ -219,7 +222,7 @@ func (n *stoppedNode) apply(ctx context.Context, c *cluster.FatalError) error {
 	case cluster.Restart:
 		return nil
 	case cluster.Recover:
-		return n.recoverAlone(c)
+		return n.recoverAlone(ctx, c)
 	case cluster.Suspend:
 		n.setStatus(reason.StoppedBadEntry(c.Reason))
 		<-ctx.Done()
@@ -280,15 +283,21 @@ func (n *stoppedNode) Status(context.Context, api.StatusRequest) (api.Status, er
 // Why returns the error for unavailable commands. Its code marks the failure as temporary
 // unless the node is halted.
 func (n *stoppedNode) Why() error {
-	if n.remedy == cluster.Halt || n.remedy == cluster.Suspend {
+	if n.remedy == cluster.Halt || n.isBeyondRecovery() {
 		return reason.Because(reason.WrongState(), n.notice())
 	}
 	return reason.Because(reason.NodeRepairing(), n.notice())
 }
 
+// isBeyondRecovery reports whether a recovery would fail, because it would have to apply an entry that this version
+// cannot read, or has no history to continue.
+func (n *stoppedNode) isBeyondRecovery() bool {
+	return n.remedy == cluster.Suspend || n.notice().Is(reason.StoppedHistoryLost)
+}
+
 // Recover handles api.OpRecover.
 func (n *stoppedNode) Recover(_ context.Context, r api.RecoverRequest) (api.RecoverResult, error) {
-	if n.remedy == cluster.Suspend { // A recovery would have to apply the same entry.
+	if n.isBeyondRecovery() {
 		return api.RecoverResult{}, n.Why()
 	}
 	res := api.RecoverResult{DryRun: r.DryRun, Others: n.peerNames(n.self)}

@@ -38,7 +38,7 @@ var (
 // ctx is done. An interrupted rejoin resumes at the next start.
 func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 	if len(n.contacts()) == 0 {
-		return n.recoverAlone(c) // there is no member to rejoin through
+		return n.recoverAlone(ctx, c) // there is no member to rejoin through
 	}
 	next, err := Begin(n.home, c.Reason)
 	if err != nil {

@@ -93,6 +93,9 @@ func Run(h home.Dir, fn func(fatal func(error)) error) error {
 
 // abortError wraps a store error that makes an orderly shutdown impossible.
 func abortError(h home.Dir, err error) error {
+	if errors.Is(err, home.ErrLost) {
+		return err
+	}
 	if errors.Is(err, kv.ErrRemoved) {
 		return fmt.Errorf("stopped because the home directory %s was deleted or moved; the files in your folders are untouched: %w", h, err)
 	}

@@ -188,6 +188,18 @@ func (b *Book) Lookup(node id.Node) []string {
 	return append(direct, relayed...)
 }
 
+// Nodes returns the nodes that have an address, in any order. It may repeat them.
+func (b *Book) Nodes() (nodes []id.Node) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, addresses := range b.table {
+		for node := range addresses {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
 // Best returns the first result of Lookup, or "" if there is none.
 func (b *Book) Best(node id.Node) string {
 	if addrs := b.Lookup(node); len(addrs) > 0 {
