@@ -14,13 +14,13 @@ const logSample = 5
 // changeVerbs says what each action did to a path, in the words of the web timeline.
 var changeVerbs = map[string]string{
 	"create": "added", "modify": "edited", "attributes": "changed", "rename": "renamed", "delete": "deleted",
-	"conflict": "conflict",
+	"conflict": "conflict", "set-aside": "kept",
 }
 
 // originLabels describes the revisions that are not ordinary edits, rollbacks or undos.
 var originLabels = map[string]string{
 	"resolve": "conflict resolved", "merge": "automatic merge", "import": "import", "transaction": "transaction",
-	"forget": "folder forget",
+	"forget": "folder forget", "set-aside": "set aside, not in the folder",
 }
 
 // formatRevision returns the lines of a folder's log for one revision.

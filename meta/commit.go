@@ -60,7 +60,7 @@ func (w revisionWriter) runCommit(e logEntry, header Commit, do func(*commit) er
 		return refused("unknown or removed folder"), nil
 	case len(header.Message) > command.MaxMessage:
 		return refused("commit message exceeds %d bytes", command.MaxMessage), nil
-	case header.Origin < command.OriginEdit || header.Origin > command.OriginTransaction:
+	case header.Origin < command.OriginEdit, header.Origin == command.OriginUndo, header.Origin > command.OriginSetAside:
 		return refused("unknown origin %d", header.Origin), nil
 	}
 	s, err := reader{w.txn}.state(f.ID)
@@ -142,6 +142,9 @@ func (c *commit) applyUndo(cmd command.CommitCmd) error {
 
 // merge applies a node's changes under the conflict rules.
 func (c *commit) merge(cmd command.CommitCmd) error {
+	if cmd.Origin == command.OriginSetAside {
+		return c.setAside(cmd.Changes)
+	}
 	if c.authorName == "" {
 		author, _, err := c.t.members().Get(c.header.Node)
 		if err != nil {

@@ -41,6 +41,7 @@ func versionOf(x history.Item) Version {
 		out.Entry = x.Entry.WithoutLocation()
 	case entry.Hidden:
 		out.Lost = x.Entry.WithoutLocation()
+		out.SetAside = x.IsSetAside()
 	}
 	return out
 }
@@ -238,7 +239,8 @@ func (v *View) ContentsAfterPrune(drop map[id.Folder][]command.RevisionRange, fn
 			_, retained := pruned.nearest(x.Revision)
 			superseded := newer.ID == x.ID && newer.Revision <= retained
 			newer = Position{Revision: x.Revision, ID: x.ID}
-			if superseded || x.Purged {
+			erased := x.IsSetAside() && retained != x.Revision
+			if superseded || erased || x.Purged {
 				return nil
 			}
 			return fn(f.ID, versionOf(history.Item{Record: x, Path: t.PathOf(x.Location, id.Revision(s.Revision))}))

@@ -91,6 +91,9 @@ func (w eraser) applyPrune(c command.PruneCmd, before, after prunedSet) (changed
 			return false, err
 		}
 	}
+	if err := p.eraseSetAside(); err != nil {
+		return false, err
+	}
 	part, deferred := deferred.split(c.SweepUntil)
 	if !part.empty() {
 		changed = true

@@ -111,7 +111,7 @@ type PurgePlan struct {
 }
 
 // PlanPurge selects the versions of every file that has been at or below root, under any of its names,
-// and those of its conflict copies. root must not be empty.
+// those of its conflict copies, and what was set aside from those paths. root must not be empty.
 func (v *FolderView) PlanPurge(root id.Path) (PurgePlan, error) {
 	plan := PurgePlan{Paths: map[id.Path]int{}, Contents: map[id.Digest]int64{}}
 	copies := map[entry.ID][]entry.ID{}
@@ -123,7 +123,20 @@ func (v *FolderView) PlanPurge(root id.Path) (PurgePlan, error) {
 		return plan, err
 	}
 	t, seen := v.paths(), map[entry.ID]bool{entry.Root: true}
-	for queue := slices.Collect(t.EverAt(root)); len(queue) > 0; queue = queue[1:] {
+	queue := slices.Collect(t.EverAt(root))
+	asideDirs, searched := t.AsideDirs(), map[id.Path]bool{}
+	addSetAside := func(p id.Path) {
+		isCovered := p != root && p.Within(root)
+		if isCovered || searched[p] {
+			return
+		}
+		searched[p] = true
+		for x := range t.SetAside(asideDirs, p) {
+			queue = append(queue, x.ID)
+		}
+	}
+	addSetAside(root)
+	for ; len(queue) > 0; queue = queue[1:] {
 		i := queue[0]
 		if seen[i] {
 			continue
@@ -139,6 +152,9 @@ func (v *FolderView) PlanPurge(root id.Path) (PurgePlan, error) {
 		}
 		queue = slices.AppendSeq(append(queue, copies[i]...), t.EverIn(i))
 		for x := range t.Records(i, ^id.Revision(0)) {
+			if x.Kind == entry.File && len(asideDirs) > 0 {
+				addSetAside(t.Locate(i, x.Revision).Path)
+			}
 			if hasContent(x) && !isCurrent(head, x) {
 				plan.Versions = append(plan.Versions, Position{Revision: x.Revision, ID: i})
 				plan.Paths[t.Locate(i, x.Revision).Path]++

@@ -11,6 +11,9 @@ import (
 // are several commands if one would be too large. Versions that were pruned or purged are left out. The caller must
 // check tree.Err. The commands are valid at the level l.
 func Redo(tree *history.Tree, c Commit, l level.Level) []command.CommitCmd {
+	if c.Origin == command.OriginSetAside {
+		return redoSetAside(tree, c)
+	}
 	origin := command.OriginEdit
 	if c.Origin == command.OriginForget {
 		origin = command.OriginForget

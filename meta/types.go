@@ -25,7 +25,7 @@ type Commit struct {
 	// Target is the revision that a rollback restored, or that an undo took back.
 	Target id.Revision
 	// Changes is the number of versions that this revision created, apart from DirTimes. Those only
-	// set the time of a directory and accompany other changes.
+	// set the time of a directory and accompany other changes, or are the directories of files that were set aside.
 	Changes, DirTimes uint64
 	// Effects is the digest of those versions, and Records is the running digest of all
 	// conflict records. Hash covers the whole header and the previous revision's hash.
@@ -57,8 +57,11 @@ type Version struct {
 	To id.Path
 	// Lost holds the losing side of a conflict in a folder with conflicts=history. Such a
 	// hidden version is stored under the name that the conflict copy would have had. Its Entry
-	// is Absent, so no node writes it to disk. Lost is Absent in all other versions.
+	// is Absent, so no node writes it to disk. Lost also holds content that was set aside, and is Absent in
+	// all other versions.
 	Lost entry.Entry
+	// SetAside is true if Lost was stored by a commit that has command.OriginSetAside.
+	SetAside bool
 }
 
 // ConflictState is the resolution state of a conflict. The values are part of the stored

@@ -111,7 +111,7 @@ func pathChange(v *meta.View, oldFolder, newFolder id.Folder, old, cur meta.Vers
 		out.Action = revisions.Action(old.Entry, cur.Entry, "")
 	}
 	if lost {
-		out.Action = actionConflict
+		out.Action = hiddenAction(cur)
 	}
 	p := cur.Path
 	if cur.Entry.Kind == entry.Absent {

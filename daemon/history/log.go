@@ -51,22 +51,38 @@ func (s *reader) log(ctx context.Context, r api.LogRequest, emit func(api.LogEnt
 	}}
 	l.folder = v.In(f.ID)
 	l.saves = saves.NewFinder(v, f.ID, l.folder.Entries())
-	k, err := revisions.LastKind(l.folder, p)
-	switch {
-	case err != nil:
-	case p == "" && len(r.Match) == 0:
-		err = l.listCommits()
-	case k == entry.Absent:
-		err = revisions.NoHistoryError(f, p)
-	case k == entry.Dir:
-		err = l.listPath(p, l.listDir)
-	default:
-		err = l.listPath(p, l.listFile)
-	}
-	if err := ignoreStop(err); err != nil {
+	if err := ignoreStop(l.list(p)); err != nil {
 		return fresh, err
 	}
 	return fresh, l.saves.Err()
+}
+
+// list emits the log of p.
+func (l *logQuery) list(p id.Path) error {
+	if p == "" && len(l.req.Match) == 0 {
+		return l.listCommits()
+	}
+	if p == "" {
+		return l.listPath(p, l.listDir)
+	}
+	if err := revisions.CheckKnown(l.folder, l.f, p); err != nil {
+		return err
+	}
+	kind, err := revisions.LastKind(l.folder, p)
+	if err != nil {
+		return err
+	}
+	if err := l.findSetAside(p); err != nil {
+		return err
+	}
+	list := l.listFile
+	if kind == entry.Dir {
+		list = l.listDir
+	}
+	if err := ignoreStop(l.listPath(p, list)); err != nil {
+		return err
+	}
+	return l.emitSetAsideAfter(0)
 }
 
 // logQuery holds the state of one Log call.
@@ -81,11 +97,16 @@ type logQuery struct {
 	remaining int
 	send      func(api.LogEntry) error
 	last      meta.Commit // caches the most recently read commit
+	// setAside has the results of findSetAside that have not been emitted, newest first.
+	setAside []meta.Version
 }
 
 // emit builds and sends an entry unless c was committed before the requested time range or saved
 // after it. It returns errStop once the limit is reached.
 func (l *logQuery) emit(c meta.Commit, e func() (api.LogEntry, error)) error {
+	if err := l.emitSetAsideAfter(c.Revision); err != nil {
+		return err
+	}
 	tooOld := !l.req.Since.IsZero() && c.Time.Before(l.req.Since)
 	tooNew := !l.req.Until.IsZero() && c.SavedAt().After(l.req.Until)
 	if tooOld || tooNew {
@@ -100,6 +121,7 @@ func (l *logQuery) emit(c meta.Commit, e func() (api.LogEntry, error)) error {
 	}
 	l.remaining--
 	if l.remaining == 0 {
+		l.setAside = nil
 		return errStop
 	}
 	return nil
@@ -405,7 +427,7 @@ func (s *reader) logVersion(v *meta.View, c meta.Commit, x, before meta.Version)
 	}
 	switch {
 	case lost:
-		out.Action = actionConflict
+		out.Action = hiddenAction(x)
 	case x.To != "":
 		out.Action = "rename"
 	}

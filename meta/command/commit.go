@@ -41,6 +41,8 @@ const (
 	OriginTransaction Origin = 7
 	// OriginUndo marks the commit of a CommitCmd that has Undoes. It is not valid in a command.
 	OriginUndo Origin = 8
+	// OriginSetAside marks a commit whose new entries are kept only in history; see rules.SetAside.
+	OriginSetAside Origin = 9
 )
 
 // Restores reports whether a commit of this origin brings back what history already had.
@@ -65,6 +67,8 @@ func (o Origin) String() string {
 		return "forget"
 	case OriginUndo:
 		return "undo"
+	case OriginSetAside:
+		return "set-aside"
 	}
 	return "unknown"
 }

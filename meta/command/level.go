@@ -30,6 +30,7 @@ var additions = []addition{
 	{level.People, concernsPerson},
 	{level.People, renewsFingerprints},
 	{level.People, setsSole},
+	{level.Aside, setsAside},
 }
 
 func setsServer(c Command) bool {
@@ -141,6 +142,11 @@ func concernsPerson(c Command) bool {
 func renewsFingerprints(c Command) bool {
 	commit, ok := c.(CommitCmd)
 	return ok && commit.Renew
+}
+
+func setsAside(c Command) bool {
+	commit, ok := c.(CommitCmd)
+	return ok && commit.Origin == OriginSetAside
 }
 
 // Requires returns the lowest level at which c may be queued or sent.

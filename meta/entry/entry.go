@@ -170,7 +170,7 @@ const (
 	Deleted State = 2
 	// Forgotten is like Deleted, but nodes keep their files.
 	Forgotten State = 3
-	// Hidden is the losing side of a conflict that is kept only in history.
+	// Hidden is kept only in history. It is the losing side of a conflict, or content that was set aside.
 	Hidden State = 4
 	// Redirected means that the entry was merged into another when it was created. It is final.
 	Redirected State = 5

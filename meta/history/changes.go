@@ -20,6 +20,8 @@ func (t Paths) change(at Position) (before, after Item, ok bool) {
 	case after.State == 0 || after.State == entry.Redirected:
 		// The version is pruned, or the entry was merged into another at birth and never had a path.
 		return before, after, false
+	case after.IsSetAside() && after.Kind == entry.Dir:
+		return before, after, false // It only gives a path to the files in it.
 	case after.State == entry.Deleted || after.State == entry.Forgotten:
 		after.Path = before.Path
 		// In a pruned revision, a successor is reported under the path that it has at the next retained one.

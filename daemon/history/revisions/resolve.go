@@ -252,6 +252,10 @@ func CheckKnown(folder *meta.FolderView, f meta.Folder, p id.Path) error {
 	if err != nil {
 		return err
 	}
+	setAside, err := LastSetAside(folder, p)
+	if err != nil || setAside != 0 {
+		return err
+	}
 	return NoHistoryError(f, p)
 }
 

@@ -1,6 +1,7 @@
 package rewind
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -257,7 +258,7 @@ func (s *Service) checkUndoContent(ctx context.Context, u undoSelector, plan *un
 			continue
 		}
 		base := step.source.base
-		path := u.tree.PathOf(step.source.before.Location, base)
+		path := cmp.Or(step.source.keptAt, u.tree.PathOf(step.source.before.Location, base))
 		if err := s.checker.CheckRestorable(ctx, u.view, u.folder, path, base, u.head); err != nil {
 			return err
 		}

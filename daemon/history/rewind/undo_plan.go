@@ -23,6 +23,8 @@ type pastChange struct {
 	base id.Revision
 	// oldPath and newPath are empty on a side on which the entry is not live.
 	oldPath, newPath id.Path
+	// keptAt is where history has the content of before at base, if that was set aside.
+	keptAt id.Path
 }
 
 func (c pastChange) deletes() bool { return c.before.IsLive() && c.after.State == entry.Deleted }
@@ -142,8 +144,11 @@ func byPath(a, b api.RollbackChange) int { return cmp.Compare(a.Path, b.Path) }
 
 func (p *undoPlan) skip(s *undoStep, why api.SkipReason) {
 	delete(p.steps, s.id)
-	c := api.RollbackChange{Action: api.ActionSkip, Kind: p.tree.Head(s.id).Kind.String(), Why: why}
-	c.Path, c.PathB64 = api.EncodePath(string(p.tree.Path(s.id)))
+	// The entry for something that was set aside may be new to the tree.
+	kind := cmp.Or(p.tree.Head(s.id).Kind, s.source.before.Kind)
+	path := cmp.Or(p.tree.Path(s.id), s.source.oldPath)
+	c := api.RollbackChange{Action: api.ActionSkip, Kind: kind.String(), Why: why}
+	c.Path, c.PathB64 = api.EncodePath(string(path))
 	p.skipped = append(p.skipped, c)
 }
 

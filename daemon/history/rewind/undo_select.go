@@ -49,7 +49,11 @@ func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
 	if save := saves.NewFinder(u.view, u.folder.ID, u.tree).ListedAs(r, p); save != nil && !u.exact {
 		r = save.Revision // The last step need not have changed anything within p.
 	}
-	changes, err := u.changesIn(p, r)
+	changes, err := u.setAside(p, r)
+	if err != nil || len(changes) > 0 {
+		return changes, err
+	}
+	changes, err = u.changesIn(p, r)
 	if err != nil {
 		return nil, err
 	}
@@ -70,10 +74,20 @@ func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
 // change of p.
 func (u undoSelector) last(p id.Path) ([]pastChange, error) {
 	asked := p
+	setAside, err := revisions.LastSetAside(u.folderView, p)
+	if err != nil {
+		return nil, err
+	}
 	for newest := u.head; newest > 0; {
 		x, err := revisions.LastChange(u.folderView, p, 0, newest)
 		if err != nil {
 			return nil, err
+		}
+		if x.SetAside {
+			return u.setAside(p, x.Revision)
+		}
+		if setAside > x.Revision {
+			return u.setAside(asked, setAside)
 		}
 		if x.Revision == 0 {
 			break

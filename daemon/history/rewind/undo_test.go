@@ -95,11 +95,24 @@ func TestUndo(t *testing.T) {
 		{"directory renamed", "dir d, put d/a 1; mv d e; put e/a 2, put e/b 3", "@2", "d/ d/a=2 d/b=3", ""},
 		{"cycle", "dir d, dir d/e; mv d/e e; mv d e/d", "@2", "e/ e/d/", "e occupied"},
 		{"kind changed", "put a 1; del a, dir a, put a/b 2", "a", "a=1", ""},
+		{"set aside", "put a 1; aside put a 2; put b 3", "a", "a=2 b=3", ""},
+		{"set aside, by folder", "dir d, put d/a 1; aside dir d, put d/a 2", "", "d/ d/a=2", ""},
+		{"set aside, by its path in history", "put a 1; aside put a 2", "aside-r2/a@2", "a=2", ""},
+		{"new tree set aside", "put a 1; aside dir d, dir d/e, put d/e/b 2, put c 3", "d", "a=1 d/ d/e/ d/e/b=2", ""},
+		{"edit after setting aside", "put a 1; aside put a 2; put a 3", "a", "a=1", ""},
+		{"set aside and changed since", "put a 1, put b 1; aside put a 2, put b 2; put b 3", "@2", "a=2 b=3", "b changed"},
+		{"set aside and named", "put a 1; aside put a 2; put a 3", "a@2", "a=2", ""},
+		{"set aside before a move", "dir d, put d/a 1; aside dir d, put d/a 2; mv d e", "@2", "e/ e/a=2", ""},
+		{"set aside from a directory's place", "dir d; aside put d 2", "@2", "d/", "d occupied"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			fx := newFixture(t)
 			for commit := range strings.SplitSeq(c.history, "; ") {
-				fx.Commit(strings.Split(commit, ", ")...)
+				if lines, ok := strings.CutPrefix(commit, "aside "); ok {
+					fx.SetAside(strings.Split(lines, ", ")...)
+				} else {
+					fx.Commit(strings.Split(commit, ", ")...)
+				}
 			}
 			plan, err := fx.planUndo(c.undo)
 			if err != nil {

@@ -165,6 +165,9 @@ func (s *source) wasLiveBefore(x history.Record) bool {
 
 // isVisible reports whether the guest may know of a stored version.
 func (s *source) isVisible(x history.Record) bool {
+	if x.IsSetAside() { // It was never part of what is shared.
+		return false
+	}
 	first := s.share.First
 	if x.Revision <= first {
 		atGrant := history.Paths{Tree: s.tree, Retained: s.retained}.Locate(x.ID, first)

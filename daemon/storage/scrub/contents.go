@@ -180,6 +180,13 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 	if err != nil {
 		return err
 	}
+	kept, _, err := view.In(f.ID).At(p, target)
+	if err == nil && kept.SetAside { // It is in no tree, so Compare has missed it.
+		err = c.checkVersion(ctx, kept)
+	}
+	if err != nil {
+		return err
+	}
 	if err := c.queryPeers(ctx); err != nil {
 		return err
 	}

@@ -163,9 +163,20 @@ func (f *Fixture) CommitNow(lines ...string) {
 	f.Do(f.PlanLines(lines...))
 }
 
+// SetAside commits a revision that sets aside the entries which lines create in an empty folder.
+func (f *Fixture) SetAside(lines ...string) {
+	f.T.Helper()
+	f.plans++
+	e := pathedit.New(nil, fmt.Sprint(f.plans))
+	editLines(lines)(e)
+	f.Do(command.CommitCmd{Folder: f.Folder, Origin: command.OriginSetAside, Changes: e.Changes()})
+}
+
 // PlanLines is like CommitNow, but returns the command instead of applying it.
-func (f *Fixture) PlanLines(lines ...string) command.CommitCmd {
-	return f.Plan(func(e *pathedit.Editor) {
+func (f *Fixture) PlanLines(lines ...string) command.CommitCmd { return f.Plan(editLines(lines)) }
+
+func editLines(lines []string) func(*pathedit.Editor) {
+	return func(e *pathedit.Editor) {
 		for _, l := range lines {
 			w := strings.Fields(l)
 			switch p := id.Path(w[1]); w[0] {
@@ -183,7 +194,7 @@ func (f *Fixture) PlanLines(lines ...string) command.CommitCmd {
 				e.Move(p, id.Path(w[2]))
 			}
 		}
-	})
+	}
 }
 
 // Edit commits the changes that edit makes to the folder's head.

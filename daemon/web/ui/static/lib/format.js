@@ -81,6 +81,7 @@ export const actionNames = {
   rename: "Renamed",
   delete: "Deleted",
   conflict: "Conflict",
+  "set-aside": "Set aside",
 };
 
 // Numbers from FIRST_QUEUED on identify queued saves. Each second has QUEUED_PER_SECOND of them, as in revisions.SaveID.

@@ -7,6 +7,7 @@ import { makeLink, mayBeText } from "../components/fileactions.js";
 import { Breadcrumbs, loadLog } from "../components/history.js";
 import { Preview } from "../components/preview.js";
 import { RollbackDialog } from "../components/restore.js";
+import { UndoDialog } from "../components/undo.js";
 import { call, download } from "../lib/api.js";
 import { bytes, byWhom, dateTime, revisionTitle } from "../lib/format.js";
 import { useLoad, usePages } from "../lib/hooks.js";
@@ -18,6 +19,15 @@ import { html, useState } from "../lib/view.js";
 /** @param {Api.LogVersion} [version] */
 const hasContent = (version) =>
   version?.kind === "file" && version.action !== "delete" && !version.to && !version.purged;
+
+/**
+ * isSetAside reports whether only history has a version. It never was the current one.
+ * @param {Api.LogVersion} [version]
+ */
+const isSetAside = (version) => version?.action === "set-aside";
+
+// How many versions are read to find one that was not set aside.
+const LOOKBACK = 30;
 
 /** @param {import("./folder.js").PageProps} props */
 export function Versions({ folder, path, query }) {
@@ -31,11 +41,12 @@ export function Versions({ folder, path, query }) {
       /** @param {Api.RequestOf<"log">} options */
       const log = (options) =>
         call("log", { ...request, ...options }, signal).then(({ items }) => items.map((entry) => entry.version));
-      const [[latest], [version, previous]] = await Promise.all([
-        log({ limit: 1 }),
-        log({ limit: 2, through: Number(query.rev ?? 0) }),
+      const [newest, [version, ...older]] = await Promise.all([
+        log({ limit: LOOKBACK }),
+        log({ limit: LOOKBACK, through: Number(query.rev ?? 0) }),
       ]);
-      return { latest, version, previous };
+      const latest = newest.find((v) => !isSetAside(v));
+      return { latest, version, previous: older.find((v) => !isSetAside(v)) };
     },
     [query.rev],
     head,
@@ -58,7 +69,7 @@ export function Versions({ folder, path, query }) {
         ${version.by ?? version.node}${version.purged && " · purged"}</small
       >
       ${version.provisional && html`<small>Provisional, not on disk</small>`}
-      ${pathOf(version) !== path && html`<small>as ${display(pathOf(version))}</small>`}
+      ${pathOf(version) !== path && !isSetAside(version) && html`<small>as ${display(pathOf(version))}</small>`}
     </a>`;
   return html`<div><${Breadcrumbs} folder=${name} path=${path} /></div>
     <div class="master-detail">
@@ -82,7 +93,7 @@ export function Versions({ folder, path, query }) {
  * @param {Api.SessionFolder} props.access
  * @param {Api.LogVersion} [props.version]
  * @param {Api.LogVersion} [props.previous]
- * @param {Api.LogVersion} props.latest
+ * @param {Api.LogVersion} [props.latest]
  * @param {string} props.mode
  * @param {(mode: string) => void} props.setMode
  */
@@ -90,9 +101,12 @@ function Version({ access, version, previous, latest, mode, setMode }) {
   const folder = access.name;
   if (!version) return html`<${Empty} icon="file" title="This version is not in history" />`;
   const path = pathOf(version);
+  const currentPath = latest ? pathOf(latest) : path;
   /** @param {Api.LogVersion} v */
   const restore = (v) => () =>
-    openDialog(RollbackDialog, { folder, path: pathOf(v), currentPath: pathOf(latest), to: v.revision });
+    isSetAside(v)
+      ? openDialog(UndoDialog, { folder, path: pathOf(v), rev: v.revision, name: "setting this version aside" })
+      : openDialog(RollbackDialog, { folder, path: pathOf(v), currentPath, to: v.revision });
   if (version.to) {
     const to = pathOf(version, "to");
     return html`<${Empty} icon="file" title="This file was renamed"
@@ -107,7 +121,8 @@ function Version({ access, version, previous, latest, mode, setMode }) {
   if (version.purged) return html`<${Empty} icon="trash" title="This version was purged" />`;
 
   // Each mode is the pair of versions to show. Two documents or films do not fit side by side on a phone.
-  const isLatest = version.revision === latest.revision;
+  const isLatest = version.revision === latest?.revision;
+  const hasOldName = path !== currentPath && !isSetAside(version);
   const canCompare = mayBeText(version) || iconOf(version) === "image";
   /** @type {Record<string, (Api.LogVersion | undefined)[]>} */
   const modes = {
@@ -121,7 +136,9 @@ function Version({ access, version, previous, latest, mode, setMode }) {
   return html`<header>
       <div class="push">
         <h2>${revisionTitle(version)}</h2>
-        <small>${bytes(version.size)}${isLatest && " · current version"}</small>
+        <small
+          >${bytes(version.size)}${isLatest && " · current version"}${isSetAside(version) && " · set aside, not in the folder"}</small
+        >
       </div>
       ${
         Object.keys(modes).length > 1 &&
@@ -131,8 +148,8 @@ function Version({ access, version, previous, latest, mode, setMode }) {
       }
       <div class="inline">
         ${hasContent(version) && html`<${Button} icon="download" action=${() => download(versionAt(folder, path, version.revision))}>Download<//>`}
-        ${hasContent(version) && access.links && html`<${Button} icon="link" action=${share}>Make a link<//>`}
-        ${!isLatest && canRestore(folder) && html`<${Button} class="primary" icon="rotate-ccw" action=${restore(version)}>Restore${path !== pathOf(latest) && " under old name"}<//>`}
+        ${hasContent(version) && !isSetAside(version) && access.links && html`<${Button} icon="link" action=${share}>Make a link<//>`}
+        ${!isLatest && canRestore(folder) && html`<${Button} class="primary" icon="rotate-ccw" action=${restore(version)}>Restore${hasOldName && " under old name"}<//>`}
       </div>
     </header>
     <${Content} folder=${folder} before=${before} after=${after} />`;

@@ -1,0 +1,36 @@
+package history
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+func TestLogListsWhatWasSetAside(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	fx.SetAside("put d/a 0")
+	fx.Commit("put d/a 1")
+	fx.SetAside("put d/a 2", "put d/new 3", "put other 4")
+	fx.Commit("put d/a 5")
+	for _, c := range []struct {
+		path    string
+		request api.LogRequest
+		want    []string
+	}{
+		{"d/a", api.LogRequest{}, []string{"4 modify d/a", "3 set-aside aside-r3/d/a", "2 create d/a", "1 set-aside aside-r1/d/a"}},
+		{"d/a", api.LogRequest{Limit: 2}, []string{"4 modify d/a", "3 set-aside aside-r3/d/a"}},
+		{"d/a", api.LogRequest{Before: 3, Limit: 1}, []string{"2 create d/a"}},
+		{"d/a", api.LogRequest{Through: 1}, []string{"1 set-aside aside-r1/d/a"}},
+		{"d/new", api.LogRequest{}, []string{"3 set-aside aside-r3/d/new"}},
+		{"d", api.LogRequest{Limit: 3}, []string{"4 modify d/a", "3 set-aside aside-r3/d/a", "3 set-aside aside-r3/d/new"}},
+		{"d", api.LogRequest{Match: []api.RawPath{"new"}}, []string{"3 set-aside aside-r3/d/new"}},
+		{"", api.LogRequest{Through: 1}, []string{"1 set-aside aside-r1/d/a"}},
+	} {
+		got, err := fx.log(c.path, c.request)
+		if err != nil || !slices.Equal(got, c.want) {
+			t.Errorf("log of %q with %+v: got %q, %v; want %q", c.path, c.request, got, err, c.want)
+		}
+	}
+}
