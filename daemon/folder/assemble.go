@@ -39,6 +39,7 @@ func (e *Engine) assemble() {
 	})
 	e.scope = newScope(ws, e.watch, o)
 	e.census = newCensus(ws, e.watch, e.scope, e.board)
+	e.aside = e.newAsideRecorder()
 	e.recovery = recovery.NewGuard(ws, vfs.BootTime())
 	e.puller = pull.New(pull.Options{
 		Workspace: ws, Peers: o.Peers, Share: o.Share, Includes: e.scope.includes, ReceiveOnly: receiveOnly,

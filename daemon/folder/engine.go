@@ -41,6 +41,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/adopt"
+	"github.com/lockstep-sync/lockstep/daemon/folder/repair/aside"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/integrity"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/recovery"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/restoreguard"
@@ -141,6 +142,7 @@ func (o Options) workspace() *workspace.Workspace {
 		Trace: trace.New(), OpenRoot: o.FS, Room: o.Room, Reserve: o.Reserve, CacheRoom: o.CacheRoom, Online: o.Online,
 		IsKeeper: o.IsKeeper, HeldBack: o.HeldBack, SharedAttrs: o.SharedAttrs, Privileged: o.Privileged,
 		CheckDatabase: o.CheckDatabase, Household: o.Household, LocalPermissions: o.LocalPermissions,
+		AsideNoted: make(chan struct{}, 1),
 	}
 	if o.Guest != nil {
 		ws.Guest = true
@@ -177,6 +179,7 @@ type Engine struct {
 	deletes  *deleteguard.Guard
 	restore  *restoreguard.Guard
 	census   *census
+	aside    *aside.Recorder
 	// ingest configures the loop's ingester.
 	ingest ingest.Options
 
@@ -273,7 +276,7 @@ func (e *Engine) runUnpaused(ctx context.Context, l *loop) error {
 		e.packer.Run,
 		func(ctx context.Context) error { return e.transactions.run(ctx, open) },
 		func(ctx context.Context) error { return e.recovery.Run(ctx, e.inbox.exclusively) },
-		l.run, e.watch.Run, e.puller.Run, e.checker.Run, e.deletes.Run, e.restore.Run, e.census.run,
+		l.run, e.watch.Run, e.puller.Run, e.checker.Run, e.deletes.Run, e.restore.Run, e.census.run, e.aside.Run,
 	}
 	if e.opts.Only != nil {
 		components = append(components, e.stranded.run)
@@ -306,6 +309,9 @@ func (e *Engine) prepare(ctx context.Context, l *loop) error {
 		return err
 	}
 	l.policy = e.scope.policy()
+	if err := e.aside.Begin(ctx); err != nil {
+		return err
+	}
 
 	// A restored directory halts the folder before anything is written to it.
 	if err := e.restore.Check(); err != nil {

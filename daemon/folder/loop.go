@@ -464,6 +464,7 @@ func (l *loop) publish() {
 	})
 
 	// The watcher and the callbacks read the board, so they are told only now.
+	l.ws.NoteAside() // Any change to the folder may be part of that, even one by another process.
 	l.rereadIgnoreFiles(before.pulls, pulls)
 	if pulls.Counts[schedule.InProgress] == 0 {
 		l.puller.ResetRate()

@@ -44,8 +44,8 @@ func (e *Engine) DropPurged(ctx context.Context) error {
 	var failure firstError
 	failure.add(remote.Err())
 	failure.add(rowsErr)
-	for _, dir := range []id.Path{"reverted", "torn", "damaged"} {
-		failure.add(purged.find(f, id.ReservedName+"/"+dir, f.Unlink))
+	for _, dir := range vfs.AsideDirs {
+		failure.add(purged.find(f, dir, f.Unlink))
 	}
 	failure.add(e.puller.DropLeftovers())
 	failure.add(purged.find(f, id.ReservedName+"/kept", func(p id.Path) error {

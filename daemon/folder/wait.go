@@ -142,6 +142,7 @@ func (e *Engine) flushSettled(ctx context.Context) ([]Blocked, error) {
 		if err != nil {
 			return nil, err
 		}
+		e.RecordSetAside(ctx)
 		if _, err := e.inbox.drain(ctx, func(*loop) error { return nil }); err != nil || e.opts.Guest == nil {
 			return unsettled, err
 		}

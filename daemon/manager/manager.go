@@ -237,6 +237,9 @@ func (m *Manager) CreateFolder(ctx context.Context, name, directory string) (id.
 // not be read. If packing fails, the folder keeps syncing, unless it was removed everywhere.
 // durable means that enough keepers hold the head, so that only newer changes need packing.
 func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable bool) (unreadable int, err error) {
+	if engine := m.folders.Engine(f); engine != nil && !everywhere {
+		engine.RecordSetAside(ctx)
+	}
 	// History may have content that is stored nowhere but in the synced files, which the user is about to get
 	// back and may delete.
 	clusterNeedsFiles := !everywhere && !durable
@@ -278,6 +281,9 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable b
 		// The record lets a restored folder get its directory and settings back.
 		set, readErr := m.local.Settings(f)
 		err = errors.Join(readErr, m.recordRemoved(f, engine.Root(), set))
+	}
+	if err == nil && !everywhere && m.engines.opts.Guest == nil { // An owner's refusal of a guest's save is final.
+		err = m.proposer.KeepQueued(f)
 	}
 	if err == nil {
 		err = m.vacate(ctx, f, engine.Root(), everywhere)

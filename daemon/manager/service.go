@@ -295,6 +295,9 @@ func (s *Service) FolderRevert(ctx context.Context, r api.FolderRevertRequest) (
 		out = revert.Result{Restored: restored.Replaced + restored.Missing.Files, SetAside: restored.Outdated.Files, Where: restored.Where}
 	} else {
 		out, err = e.Revert(ctx, r.DryRun)
+		if out.Where != "" {
+			e.RecordSetAside(ctx)
+		}
 	}
 	res.Restored = out.Restored
 	res.Displaced = out.SetAside

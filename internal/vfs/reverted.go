@@ -9,10 +9,19 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// RevertedDir is the directory, relative to a folder root, that receives local files when they
-// are forcibly replaced. Their content may not be in the history, so only the user deletes
-// them.
-const RevertedDir = id.ReservedName + "/reverted"
+// The directories, relative to a folder root, that receive the files which are set aside. Each occasion has a
+// subdirectory, in which the files keep their paths. Not all of them reach history, so only the user deletes them.
+const (
+	// RevertedDir receives local files when they are forcibly replaced.
+	RevertedDir = id.ReservedName + "/reverted"
+	// TornDir receives the files that a power loss has damaged.
+	TornDir = id.ReservedName + "/torn"
+	// DamagedDir receives corrupt files when they are repaired.
+	DamagedDir = id.ReservedName + "/damaged"
+)
+
+// AsideDirs lists the directories for files that are set aside. It must not be modified.
+var AsideDirs = []id.Path{RevertedDir, TornDir, DamagedDir}
 
 // NewRevertedDir creates a unique, timestamped directory in RevertedDir and returns its path.
 // root is the path of the folder within f.

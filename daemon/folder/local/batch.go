@@ -120,7 +120,7 @@ func setFolder(b *kv.Batch, f Folder) {
 
 // DropFolder deletes all records of a folder except its queued proposals.
 func (b *Batch) DropFolder(f id.Folder) {
-	for _, kind := range []byte{keyFolder, keyRow, keyLocation, keyInode, keyDisplaced, keyJournal, keyLateWrite, keySettings, keyHeld, keyDisk, keyUndo, keyCorrupt, keyFilesystem, keyTransaction, keyGeneration, keyOrigin} {
+	for _, kind := range []byte{keyFolder, keyRow, keyLocation, keyInode, keyDisplaced, keyJournal, keyLateWrite, keySettings, keyHeld, keyDisk, keyUndo, keyCorrupt, keyFilesystem, keyTransaction, keyGeneration, keyOrigin, keyAside} {
 		prefix := folderKey(kind, f)
 		b.kv.DeleteRange(prefix, kv.PrefixEnd(prefix))
 	}

@@ -29,6 +29,7 @@ const (
 	keyTransaction = 'T'
 	keyGeneration  = 'G'
 	keyOrigin      = 'O'
+	keyAside       = 'A'
 )
 
 func folderKey(kind byte, f id.Folder) []byte {

@@ -71,6 +71,7 @@ func (s sweeper) Reingest(ctx context.Context, d materialize.DisplacedFile, h vf
 	if err != nil {
 		return err
 	}
+	defer s.ws.NoteAside()
 	if s.opts.Damaged != nil {
 		damaged, err := s.opts.Damaged(ctx, d, h)
 		if err != nil {

@@ -72,6 +72,8 @@ type Workspace struct {
 	damageMu  sync.Mutex
 	// Installs tells whether the install journals may have changed.
 	Installs Installs
+	// AsideNoted has a value after NoteAside. It may be nil.
+	AsideNoted chan struct{}
 
 	capabilities atomic.Pointer[vfs.Capabilities]
 	probed       atomic.Bool

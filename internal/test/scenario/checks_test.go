@@ -197,6 +197,11 @@ func (c *cluster) check(ctx context.Context, name string, args []string) {
 		equalValue("versions in the last commit", c.head().Changes, args)
 	case "unchanged":
 		require(c.head().Revision == c.marked(args[0]).Revision, "there are new commits")
+	case "kept":
+		c.checkOnlySetAside(v, args[0])
+		c.checkSetAside(v, args[1:])
+	case "set-aside":
+		c.checkSetAside(v, args)
 	case "log":
 		equal("log", slices.Compact(c.fileLog(v, id.Path(args[0]), c.head().Revision)), args[1:])
 	case "authors":

@@ -118,9 +118,6 @@ func (w *world) check(head meta.Commit) {
 		u.groups = nil
 		u.retireWrites("")
 		for text, reason := range u.required {
-			if excused[text] {
-				continue
-			}
 			sum := chunks.Sum(chunks.Chunk, []byte(text))
 			if contents[sum] == 0 {
 				w.failf("data loss: %q is not in history: %s", text, reason)
@@ -138,7 +135,7 @@ func (w *world) check(head meta.Commit) {
 
 // excusedTornFiles returns the contents of .lockstep/torn if the machine had both a clock jump
 // and a power loss. The node cannot tell torn files from edits in that case, so these contents
-// need not be in history.
+// may reach history in a revision of their own.
 func (m *machine) excusedTornFiles() map[string]bool {
 	out := make(map[string]bool)
 	if m.clockJumped && m.boots > 0 {
@@ -187,13 +184,13 @@ func (w *world) checkNoConflicts() {
 }
 
 // checkAtomic verifies that the files of g entered history in one revision. Excused contents
-// may be missing.
+// may have been set aside.
 func (w *world) checkAtomic(contents map[id.Digest]id.Revision, g group, excused map[string]bool) {
 	w.t.Helper()
 	in := make(map[id.Revision][]id.Path)
 	for p, text := range g {
 		r := contents[chunks.Sum(chunks.Chunk, []byte(text))]
-		if r == 0 && excused[text] {
+		if excused[text] {
 			continue
 		}
 		in[r] = append(in[r], p)

@@ -662,7 +662,7 @@ func TestMoveAfterLostDeletion(t *testing.T) {
 	})
 }
 
-// Damaged content is moved aside and never committed. A file that a program has open is left in
+// Damaged content is moved aside, and history has it only as that. A file that a program has open is left in
 // place, so that what it writes later is an edit.
 func TestDamagedFile(t *testing.T) {
 	t.Parallel()
@@ -674,6 +674,7 @@ func TestDamagedFile(t *testing.T) {
 			u.must(errors.Join(u.write("a", "half "+round), m.disk.Plain().SyncAll(), u.write("a", round)))
 			w.converge()
 			want, before := round, w.head()
+			files := w.tree(before)
 			m.crash(memfs.PowerLoss, 1)
 			program, err := m.disk.Plain().OpenWriter("a")
 			w.must(err)
@@ -685,8 +686,17 @@ func TestDamagedFile(t *testing.T) {
 			time.Sleep(5 * time.Minute)
 			torn := map[string]bool{}
 			m.collectContents(m.disk.Root(), id.ReservedName+"/torn", torn)
-			if w.head() != before || !torn["half closed"] || torn["half "+round] != closed {
-				w.failf("%s: revision %d, want %d; moved aside: %v", round, w.head().Revision, before.Revision, torn)
+			wantRevision := before.Revision
+			if closed {
+				wantRevision++
+			}
+			head := w.head()
+			if head.Revision != wantRevision || !torn["half closed"] || torn["half "+round] != closed {
+				w.failf("%s: revision %d, want %d; moved aside: %v", round, head.Revision, wantRevision, torn)
+			}
+			isInHistory := w.contents(head)[id.Sum([]byte("half "+round))] != 0
+			if isInHistory != closed || !maps.Equal(w.tree(head), files) {
+				w.failf("%s: history has the damage: %v; the head has\n%s", round, isInHistory, render(w.tree(head)))
 			}
 			if round == "open and written" {
 				want = "late " + round

@@ -73,6 +73,32 @@ func (p *Proposer) AppendDurably(folder id.Folder, changes []entry.Change) error
 	return p.opts.Local.Sync()
 }
 
+// KeepQueued makes the saves in a folder's queue count as appended. Call it when the node stops syncing the folder. The
+// queue then has the only reference to them, so a refused one must be proposed again although the lane has no owner.
+func (p *Proposer) KeepQueued(folder id.Folder) error {
+	l, err := p.lane(folder)
+	if err != nil {
+		return err
+	}
+	defer l.HoldAppends()()
+	tx := l.Begin()
+	defer tx.Abort()
+	hasOwnSave := false
+	err = l.local.Queue(folder, 1, func(it local.Item) error {
+		if save, ok := portableSave(it); ok && !save.IsCarried() {
+			hasOwnSave = true
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("read the queue: %w", err)
+	}
+	if !hasOwnSave {
+		return nil
+	}
+	return l.enqueueAppended(l.local.NewBatch(), nil)
+}
+
 // HasAppended reports whether a folder has appended saves that are not in history yet.
 func (p *Proposer) HasAppended(folder id.Folder) (bool, error) {
 	l := p.existingLane(folder)

@@ -57,6 +57,27 @@ func TestAppendedSavesOutlastTheRemovalOfTheirFolder(t *testing.T) {
 	check(t, r.stop())
 }
 
+// The node stops syncing a folder while a save of its engine is refused.
+func TestRefusedSaveOutlastsItsOwner(t *testing.T) {
+	t.Parallel()
+	l := newLeader(t)
+	r := l.open()
+	lane, err := r.p.Lane(folder)
+	check(t, err)
+	save := change("edit")
+	save.Portable = true
+	check(t, lane.Begin().Commit(r.p.opts.Local.NewBatch(), save))
+	check(t, r.p.KeepQueued(folder))
+	r.p.Release(folder)
+	check(t, r.stop())
+	l.must(meta.Envelope{Node: self, Session: id.Session{9}, Lane: folder, Sequence: 1}, change("other"))
+
+	r = l.start()
+	eventually(t, "an empty queue", func() bool { return r.queued(t) == 0 })
+	l.expectPath(save.Changes[0].ID, "edit")
+	check(t, r.stop())
+}
+
 func TestAppendedSavesOutlastReusedSequenceNumbers(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)

@@ -22,12 +22,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-const (
-	// damagedDir holds corrupt files after their repair. Only the user deletes them.
-	damagedDir = id.ReservedName + "/damaged"
-	// retryInterval is the time between attempts at a repair.
-	retryInterval = time.Minute
-)
+// retryInterval is the time between attempts at a repair.
+const retryInterval = time.Minute
 
 var errChanged = errors.New("it was changed during the repair")
 
@@ -206,7 +202,7 @@ func (c *Checker) store(ctx context.Context, p id.Path, want chunks.File) error 
 	return c.ws.Chunks.Sync(ctx)
 }
 
-// quarantine marks a row as lost and moves its file to damagedDir. It must run inside Do.
+// quarantine marks a row as lost and moves its file to vfs.DamagedDir. It must run inside Do.
 func (c *Checker) quarantine(f local.CorruptFile) (id.Path, error) {
 	root, err := c.ws.Open()
 	if err != nil {
@@ -269,11 +265,11 @@ func checkUnchanged(root vfs.FS, p id.Path, row local.Row, want id.Digest) error
 	return nil
 }
 
-// moveAside moves a file to the same path below a directory in damagedDir that is named for the day.
+// moveAside moves a file to the same path below a directory in vfs.DamagedDir that is named for the day.
 func moveAside(root vfs.FS, p id.Path) (to id.Path, err error) {
 	day := time.Now().UTC().Format(time.DateOnly)
 	for n, dir := 2, day; n < 1000; n, dir = n+1, fmt.Sprintf("%s-%d", day, n) {
-		to = id.Path(damagedDir).Join(dir) + "/" + p
+		to = id.Path(vfs.DamagedDir).Join(dir) + "/" + p
 		if err = vfs.Mkdirs(root, to.Dir()); err == nil {
 			err = sqlite.Rename(root, p, to)
 		}
