@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,8 +11,6 @@ import (
 
 	"github.com/zeebo/blake3"
 
-	"github.com/lockstep-sync/lockstep/chunks"
-	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
@@ -23,10 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// tornDir holds damaged files, by date and path. Only the user deletes them.
-const tornDir = id.ReservedName + "/torn"
-
-// moveToTorn moves the file at from to tornDir, under the path name. It leaves a file that is open
+// moveToTorn moves the file at from to vfs.TornDir, under the path name. It leaves a file that is open
 // for writing or no longer has the stat st.
 func moveToTorn(ws *workspace.Workspace, f vfs.FS, from, name id.Path, st vfs.Stat) (moved bool, err error) {
 	if err := failpoint.Hit("folder/before-torn"); err != nil {
@@ -73,7 +67,7 @@ func moveToTorn(ws *workspace.Workspace, f vfs.FS, from, name id.Path, st vfs.St
 
 // renameToTorn adds a number to the date if the name is taken.
 func renameToTorn(f vfs.FS, from, name id.Path) (to id.Path, err error) {
-	today := tornDir + "/" + time.Now().UTC().Format(time.DateOnly)
+	today := vfs.TornDir + "/" + time.Now().UTC().Format(time.DateOnly)
 	for dir, n := today, 2; ; dir, n = fmt.Sprintf("%s-%d", today, n), n+1 {
 		to = id.Path(dir) + "/" + name
 		if err = vfs.Mkdirs(f, to.Dir()); err == nil {
@@ -86,7 +80,7 @@ func renameToTorn(f vfs.FS, from, name id.Path) (to id.Path, err error) {
 	}
 }
 
-// Damaged implements pull.Options.Damaged. It moves a displaced file to tornDir if it has not been
+// Damaged implements pull.Options.Damaged. It moves a displaced file to vfs.TornDir if it has not been
 // touched since a power loss, and is no newer than the version that it should contain.
 func (g *Guard) Damaged(_ context.Context, file materialize.DisplacedFile, _ vfs.Handle) (bool, error) {
 	g.mu.Lock()
@@ -112,135 +106,6 @@ func (g *Guard) Damaged(_ context.Context, file materialize.DisplacedFile, _ vfs
 	}
 	defer f.Close()
 	return moveToTorn(g.ws, f, file.File, file.Path, file.Stat)
-}
-
-// sectorSize is the smallest unit that a disk writes, in bytes. An unwritten sector reads as zeros.
-const sectorSize = 512
-
-// pageSize is the unit in which a system writes a file back to the disk, in bytes, or a divisor of it. A file whose
-// last pages were not written ends at a multiple of it.
-const pageSize = 4096
-
-// looksDamaged reports whether a file is empty, ends with a whole page or ends in zeros, unlike its recorded version.
-// Zeros count if they fill the last sector, or are all that was added to the recorded version.
-func looksDamaged(ctx context.Context, ws *workspace.Workspace, f vfs.FS, s sighting, r local.Row) bool {
-	if r.Kind != entry.File || s.stat.Size == 0 {
-		return r.Size > 0
-	}
-	if s.stat.Size%pageSize == 0 && r.Size%pageSize != 0 {
-		return true
-	}
-	if !fileEndsInZeros(f, s) && !grewByZeros(f, s, r) {
-		return false
-	}
-	var last chunks.Row
-	for row, err := range ws.Chunks.Rows(ctx, workspace.FileOf(r.Content), nil) {
-		if err != nil {
-			return true
-		}
-		last = row
-	}
-	tail, err := ws.Chunks.Get(ctx, last.ID, chunks.Chunk, nil)
-	return err != nil || !endsInZeros(tail, r.Size)
-}
-
-// looksIncomplete is like looksDamaged and hasNewGap for a file that has no recorded version.
-func looksIncomplete(f vfs.FS, s sighting) bool {
-	return s.stat.Size%pageSize == 0 || fileEndsInZeros(f, s) || fileHasGap(f, s)
-}
-
-// gapWindow is how many bytes at the end of a file are searched for a gap. That bounds the delay of a start. The end is
-// what most saves write last.
-const gapWindow = 1 << 20
-
-// hasNewGap reports whether a file has a gap, although its recorded version is not known to have one.
-func hasNewGap(ctx context.Context, ws *workspace.Workspace, f vfs.FS, s sighting, r local.Row) bool {
-	if !fileHasGap(f, s) {
-		return false
-	}
-	for row, err := range ws.Chunks.Rows(ctx, workspace.FileOf(r.Content), nil) {
-		if err != nil {
-			return true
-		}
-		if row.Offset+int64(row.Len) <= r.Size-gapWindow {
-			continue
-		}
-		data, err := ws.Chunks.Get(ctx, row.ID, chunks.Chunk, nil)
-		if err == nil && hasGap(data, row.Offset) {
-			return false
-		}
-	}
-	return true
-}
-
-// fileHasGap is false if the file cannot be read.
-func fileHasGap(f vfs.FS, s sighting) bool {
-	tail, ok := readTail(f, s, gapWindow)
-	return ok && hasGap(tail, s.stat.Size-int64(len(tail)))
-}
-
-// hasGap reports whether data, which starts at offset in its file, has a gap: a page whose last sector has only zeros.
-// A system may write pages in any order, so a power loss can leave one unwritten in the middle of a file. Such a page
-// starts with the old content, if the save has appended to the file.
-func hasGap(data []byte, offset int64) bool {
-	var zeros [sectorSize]byte
-	firstEnd := pageSize - int(offset%pageSize)
-	for end := firstEnd; end <= len(data); end += pageSize {
-		if bytes.HasSuffix(data[:end], zeros[:]) {
-			return true
-		}
-	}
-	return false
-}
-
-// fileEndsInZeros is false if the file cannot be read.
-func fileEndsInZeros(f vfs.FS, s sighting) bool {
-	tail, ok := readTail(f, s, sectorSize)
-	return ok && endsInZeros(tail, s.stat.Size)
-}
-
-// grewByZeros reports whether a file consists of its recorded version and a few zeros. That is what remains of a short
-// append if the disk got the new size, but not the new last sector. fileEndsInZeros misses it, because that sector still
-// starts with the old content. The result is false if the file cannot be read.
-func grewByZeros(f vfs.FS, s sighting, r local.Row) bool {
-	added := s.stat.Size - r.Size
-	if added <= 0 || added >= sectorSize {
-		return false
-	}
-	tail, ok := readTail(f, s, added)
-	if !ok || !bytes.Equal(tail, make([]byte, added)) {
-		return false
-	}
-	// The zeros alone prove nothing: an intact zip file, and so an Office document, always ends in a few.
-	h, err := f.Open(s.path)
-	if err != nil {
-		return false
-	}
-	defer h.Close()
-	hash := blake3.New()
-	if _, err := io.CopyN(hash, h, r.Size); err != nil {
-		return false
-	}
-	return id.Digest(hash.Sum(nil)) == r.Hash
-}
-
-// readTail returns at most size bytes from the end of a file, and reports whether it could read them.
-func readTail(f vfs.FS, s sighting, size int64) (tail []byte, ok bool) {
-	h, err := f.Open(s.path)
-	if err != nil {
-		return nil, false
-	}
-	defer h.Close()
-	tail = make([]byte, min(s.stat.Size, size))
-	n, _ := h.ReadAt(tail, s.stat.Size-int64(len(tail)))
-	return tail, n == len(tail)
-}
-
-// endsInZeros reports whether the last sector of a file with the given tail and size has only zeros.
-func endsInZeros(tail []byte, size int64) bool {
-	zeros := len(tail) - len(bytes.TrimRight(tail, "\x00"))
-	inLastSector := int((size-1)%sectorSize + 1)
-	return zeros >= min(len(tail), inLastSector)
 }
 
 // readContent returns the content of a file or symlink, without its manifest.

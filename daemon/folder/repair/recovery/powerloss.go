@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/vacate"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -19,12 +20,14 @@ import (
 // check compares the disk with the rows after a power loss. An entry is at risk if its last change
 // had not been fsynced. For such an entry, the first matching rule applies:
 //
-//	Its file is newer than its row.   The user changed it, so the row stays.
+//	It was written after its row.     The user changed it, so the row stays.
 //	It is a database with a log.      SQLite recovers it, so the row stays.
 //	It is in an earlier state.        The row goes back to that state, even if it was deleted.
-//	It has any other content.         The file goes to tornDir, and the row is marked as lost.
+//	It has any other content.         The file goes to vfs.TornDir, and the row is marked as lost.
 //	It is intact under a new name.    The user renamed it, so the row stays.
 //	It is missing.                    The row is marked as lost.
+//
+// What the daemon never read has no state to compare with. Such a file is held if it looks torn; see marks.
 type check struct {
 	ws   *workspace.Workspace
 	fs   vfs.FS
@@ -36,6 +39,8 @@ type check struct {
 	byInode    map[uint64][]local.Row
 	byLocation map[entry.Location][]local.Row
 	latest     int64 // the newest ctime in states
+	// lastSeen is the newest ctime in any row, so the power was still on then.
+	lastSeen int64
 
 	pending [matchLevels][]sighting
 	// found has the corrected rows of the directories, and of the files at risk, that are on disk.
@@ -117,7 +122,11 @@ func (c *check) load(durable uint64) error {
 	for _, r := range rows {
 		changed[r.ID] = true
 	}
+	now := time.Now().UnixNano()
 	for r := range c.rows.All(entry.Location{}) {
+		if seen := changeTime(r.Stat); seen <= now { // Otherwise a clock is wrong.
+			c.lastSeen = max(c.lastSeen, seen)
+		}
 		atRisk := r.Epoch > durable || changed[r.ID]
 		if atRisk && !r.OffDisk() {
 			rows = append(rows, r)
@@ -147,6 +156,8 @@ func (c *check) walk(ctx context.Context) error {
 		switch r := c.match(s, level); {
 		case c.isDamaged(s):
 			err = c.moveAside(s) // Moving its other name has made it look newer.
+		case level == byBoth && c.lostItsData(ctx, s):
+			err = c.moveDamaged(s)
 		case r.Kind == entry.Dir:
 			c.visitDir(s, r)
 		case r.Exists():
@@ -154,7 +165,7 @@ func (c *check) walk(ctx context.Context) error {
 		case level < byLocation:
 			c.pending[level+1] = append(c.pending[level+1], s)
 		default:
-			c.visitUnknown(ctx, s)
+			err = c.visitUnknown(ctx, s)
 		}
 		if err != nil {
 			return err
@@ -164,16 +175,70 @@ func (c *check) walk(ctx context.Context) error {
 }
 
 // visitUnknown examines a name that belongs to no entry.
-func (c *check) visitUnknown(ctx context.Context, s sighting) {
+func (c *check) visitUnknown(ctx context.Context, s sighting) error {
 	if changeTime(s.stat) > c.latest {
 		c.replaced[s.Location] = true
 		c.noteRenamed(ctx, s)
 	} else if s.stat.Kind == vfs.File && s.stat.Nlink > 1 {
 		c.unknownLinks = append(c.unknownLinks, s)
 	}
-	if c.mayBeUnwritten(s) && looksIncomplete(c.fs, s) {
-		c.hold(s)
+	return c.holdTorn(ctx, s)
+}
+
+// holdTorn holds s, which is new to the folder, if it looks torn. If s is a directory, it examines all that s contains.
+func (c *check) holdTorn(ctx context.Context, s sighting) error {
+	isDir := s.stat.Kind == vfs.Dir
+	needsLook := isDir || c.mayBeUnwritten(s)
+	if !needsLook || vacate.IsIgnored(c.fs, s.path, isDir) {
+		return ctx.Err()
 	}
+	if !isDir {
+		if c.looksTorn(ctx, s, entry.Entry{}) {
+			c.hold(s)
+		}
+		return ctx.Err()
+	}
+	names, _ := c.fs.ReadDir(s.path) // The scanner reports what cannot be examined.
+	for _, name := range names {
+		child := sighting{path: s.path.Join(name)}
+		child.stat, _ = c.fs.Lstat(child.path)
+		var err error
+		if c.lostItsData(ctx, child) {
+			err = c.moveDamaged(child)
+		} else {
+			err = c.holdTorn(ctx, child)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lostItsData reports whether s is the file of an entry at risk that has the mtime of a recorded state, but the content
+// of none. It is for files that look newer than their rows only because the user has moved them or changed their mode.
+func (c *check) lostItsData(ctx context.Context, s sighting) bool {
+	if s.stat.Kind != vfs.File || s.stat.Ino == 0 {
+		return false
+	}
+	states := c.byInode[s.stat.Ino]
+	i := slices.IndexFunc(states, func(r local.Row) bool { return r.Kind == entry.File && r.Stat.MTime == s.stat.MTime })
+	if i < 0 || !c.isNewer(s, states[i].ID) || sqlite.HasLog(c.fs, s.path, s.stat) {
+		return false
+	}
+	content, err := readContent(ctx, c.fs, s.path, s.stat)
+	return err == nil && !c.hadContent(states[i].ID, content)
+}
+
+// hadContent reports whether one of the states of an entry at risk has the given content.
+func (c *check) hadContent(e entry.ID, content entry.Content) bool {
+	return slices.ContainsFunc(c.states[e], func(state local.Row) bool { return sameContent(state.Content, content) })
+}
+
+// moveDamaged moves aside a file whose content is in none of its entry's states.
+func (c *check) moveDamaged(s sighting) error {
+	c.damaged[s.stat.Ino] = true
+	return c.moveAside(s)
 }
 
 // writebackDelay is how long a system may keep written data only in memory.
@@ -182,15 +247,21 @@ const writebackDelay = time.Minute
 // mayBeUnwritten reports whether s is a file that the daemon never read, and that is so recent that the
 // power loss may have taken some of its content.
 func (c *check) mayBeUnwritten(s sighting) bool {
-	written := s.stat.MTime.UnixNano()
-	longBefore := written < c.latest-int64(writebackDelay)
-	afterwards := !c.powerReturned.IsZero() && written >= c.powerReturned.UnixNano()
-	if s.stat.Kind != vfs.File || longBefore || afterwards {
+	// A copy may have the mtime of its original, and a later move changes the ctime.
+	isRecent := c.isNearPowerLoss(s.stat.MTime.UnixNano()) || c.isNearPowerLoss(changeTime(s.stat))
+	if s.stat.Kind != vfs.File || !isRecent {
 		return false
 	}
 	known := c.rows.ByInode(s.stat.Ino)
 	onlyRenamed := known.Exists() && known.Stat.SameIgnoringCTime(s.stat)
 	return !onlyRenamed && !sqlite.HasLog(c.fs, s.path, s.stat)
+}
+
+// isNearPowerLoss reports whether the power loss may have taken what was written at a time in Unix nanoseconds.
+func (c *check) isNearPowerLoss(written int64) bool {
+	longBefore := written < max(c.latest, c.lastSeen)-int64(writebackDelay)
+	afterwards := !c.powerReturned.IsZero() && written >= c.powerReturned.UnixNano()
+	return !longBefore && !afterwards
 }
 
 // hold makes a file wait for the user. It records the mtime, because renaming a file repairs nothing.
@@ -342,7 +413,8 @@ func (c *check) visitDir(s sighting, r local.Row) {
 func (c *check) visitFile(ctx context.Context, s sighting, r local.Row) error {
 	hasLog := sqlite.HasLog(c.fs, s.path, s.stat)
 	if c.isNewer(s, r.ID) || hasLog {
-		if !hasLog && !s.stat.Same(r.Stat) && c.looksTorn(ctx, s, r) {
+		hasChanged := r.Kind == entry.File && !s.stat.Same(r.Stat)
+		if hasChanged && !hasLog && c.looksTorn(ctx, s, r.Entry) {
 			c.hold(s)
 		}
 		if c.states[r.ID] != nil {
@@ -367,22 +439,13 @@ func (c *check) visitFile(ctx context.Context, s sighting, r local.Row) error {
 			return nil
 		}
 	}
-	hasContent := func(state local.Row) bool { return sameContent(state.Content, content) }
-	if !slices.ContainsFunc(c.states[r.ID], hasContent) {
-		c.damaged[s.stat.Ino] = true
+	if c.hadContent(r.ID, content) {
+		return c.moveAside(s)
 	}
-	return c.moveAside(s)
+	return c.moveDamaged(s)
 }
 
-// looksTorn reports whether a file that is newer than its row r seems to be only partly written.
-func (c *check) looksTorn(ctx context.Context, s sighting, r local.Row) bool {
-	if looksDamaged(ctx, c.ws, c.fs, s, r) {
-		return true
-	}
-	return c.mayBeUnwritten(s) && hasNewGap(ctx, c.ws, c.fs, s, r)
-}
-
-// moveAside moves a file to tornDir, or else holds it.
+// moveAside moves a file to vfs.TornDir, or else holds it.
 func (c *check) moveAside(s sighting) error {
 	moved, err := moveToTorn(c.ws, c.fs, s.path, s.path, s.stat)
 	if !moved {

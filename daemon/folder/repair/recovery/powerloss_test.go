@@ -303,13 +303,15 @@ func TestFileThatWasCutShortWaitsForUser(t *testing.T) {
 
 // The disk has got the new size of a file that a save made a little longer, but still has its old last sector.
 func TestFileThatGrewByZerosWaitsForUser(t *testing.T) {
-	withFolder(t, "byOne=old byFive=old intact=old zip=old\x00\x00", func(t *testing.T, f *folder) {
-		f.Edit("write byOne=old\x00 byFive=old\x00\x00\x00\x00\x00 intact=older\x00 zip=news\x00\x00")
-		f.Edit("fsync byOne; fsync byFive; fsync intact; fsync zip")
+	sector := strings.Repeat("\x00", 1021)
+	withFolder(t, "byOne=old byFive=old twice=old intact=old zip=o\x00d\x00\x00 padded=o\x00d"+sector, func(t *testing.T, f *folder) {
+		f.Edit("write byOne=old\x00 byFive=old\x00\x00\x00\x00\x00 intact=older zip=n\x00ws\x00\x00")
+		f.Edit("write twice=older\x00\x00 padded=o\x00d" + sector + "\x00\x00")
+		f.Edit("fsync byOne; fsync byFive; fsync twice; fsync padded; fsync intact; fsync zip")
 		f.crash(memfs.PowerLoss, 0)
 		f.start("second boot")
 		held := f.Ingester.Status().LocalOnly
-		for _, name := range []id.Path{"byOne", "byFive"} {
+		for _, name := range []id.Path{"byOne", "byFive", "twice", "padded"} {
 			if !held[name].Is(reason.ZerosAfterPowerLoss) {
 				t.Errorf("%s is held for the reason %v", name, held[name])
 			}
@@ -342,6 +344,55 @@ func TestFileWithUnwrittenPageWaitsForUser(t *testing.T) {
 			t.Errorf("a file that has always had zeros is held: %v", cause)
 		}
 	})
+}
+
+// The unwritten page may be anywhere in a file, and only its end may be missing.
+func TestUnwrittenPageIsFoundAnywhere(t *testing.T) {
+	text := func(size int) string { return strings.Repeat("x", size) }
+	blank := strings.Repeat("\x00", 4096)
+	for name, tc := range map[string]struct{ old, torn string }{
+		"far from the end":      {"old", blank + text(1<<20+1)},
+		"after a short append":  {text(4000), text(4000) + blank[:96] + "end"},
+		"beside recorded zeros": {text(4096) + blank + "end", blank + blank + "new"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFolder(t, "f="+tc.old, func(t *testing.T, f *folder) {
+				f.Edit("write f=" + tc.torn + " d/new=" + tc.torn + "; fsync f; fsync d/new; fsync d; fsync .")
+				f.crash(memfs.PowerLoss, 0)
+				f.start("second boot")
+				for _, p := range []id.Path{"f", "d/new"} {
+					if got := f.Ingester.Status().LocalOnly[p]; !got.Is(reason.ZerosAfterPowerLoss) {
+						t.Errorf("%s is held for the reason %v", p, got)
+					}
+				}
+			})
+		})
+	}
+}
+
+// Whatever the user does to a torn file before the daemon starts, short of writing it, does not make it an edit.
+func TestTornFileIsFoundAfterItWasMoved(t *testing.T) {
+	for _, edit := range []string{"mv f g", "mv f d/g", "write n/x=1; mv f n/g", "chmod 600 f"} {
+		t.Run(edit, func(t *testing.T) {
+			withFolder(t, "f=old d/", func(t *testing.T, f *folder) {
+				f.Given("write f=good")
+				committed, err := f.Disk.Lstat("f")
+				f.Must(err)
+				f.Edit("write f=torn") // The disk has got the size and the time of the save, but not its data.
+				f.Must(f.Disk.SetMTime("f", committed.MTime))
+				f.Edit("fsync f")
+				f.crash(memfs.PowerLoss, 0)
+				f.Edit(edit)
+				f.start("second boot")
+				f.pull()
+				for _, tree := range []string{f.Head(), f.Files("")} {
+					if strings.Contains(tree, "torn") || !strings.Contains(tree, "f=good") {
+						t.Errorf("got the tree %q", tree)
+					}
+				}
+			})
+		})
+	}
 }
 
 // A file that was being created is not synced as the disk happens to have it.
