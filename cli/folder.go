@@ -25,7 +25,8 @@ chooses which folders to sync and where to put them.`,
 	}
 	cmd.AddCommand(newFolderAddCommand(a), newFolderLsCommand(a), newFolderRmCommand(a), newFolderRestoreCommand(a), newFolderDestroyCommand(a),
 		newFolderSetCommand(a), newFolderPauseCommand(a), newFolderResumeCommand(a), newFolderMoveCommand(a),
-		newFolderAllowCommand(a), newFolderRevertCommand(a), newFolderForgetCommand(a), newFolderFreeCommand(a), newFolderKeepCommand(a), newFolderRetentionCommand(a))
+		newFolderAllowCommand(a), newFolderRevertCommand(a), newFolderForgetCommand(a), newFolderUnignoredCommand(a),
+		newFolderFreeCommand(a), newFolderKeepCommand(a), newFolderRetentionCommand(a))
 	return requireSubcommand(cmd)
 }
 

@@ -55,4 +55,5 @@
 // resemble an entry of the head.
 // Ignored directories are not watched or scanned. If a rule file is unusable or
 // has not been pulled yet, all new paths in its directory are ignored.
+// So are the paths that the consumer has asked it to hold; see Held.
 package watcher

@@ -16,32 +16,35 @@ type Change struct {
 	// Rules has the rule files that change, by directory. A nil value removes one.
 	Rules map[id.Path]*ignore.Rules
 	// Hostile is true if another party may have arranged the change. An indexed file that was edited
-	// then counts as private too, and an unusable rule file protects nothing.
+	// then counts as private too.
 	Hostile bool
 }
 
-// Exposed returns a path that is ignored and not indexed, and that would no longer be ignored after c.
-// It returns "" if there is none. It reads the rule files from the disk, so it can be called before the
-// first scan.
-func (w *Watcher) Exposed(f vfs.FS, c Change) (id.Path, error) {
-	x := exposure{Change: c, fs: f, index: w.opts.Index}
-	for dir := range c.Rules {
+// Exposed returns the topmost paths that are ignored or held and not indexed, and that no rule would ignore
+// after c. They have the names that they would have then. It reads the rule files from the disk, so it can be
+// called before the first scan.
+func (w *Watcher) Exposed(f vfs.FS, c Change) (Held, error) {
+	x := exposure{Change: c, fs: f, index: w.opts.Index, found: Held{}}
+	for dir, rules := range c.Rules {
+		if rules.OnlyAddsTo(ReadRules(f, dir)) { // That is the usual edit, and a search reads the whole tree.
+			continue
+		}
 		x.before = w.rulesAbove(f, dir, nil)
 		x.after = w.rulesAbove(f, dir, c.Rules)
-		if found, err := x.search(dir, dir); err != nil || found != "" {
-			return found, err
+		if err := x.search(dir, dir); err != nil {
+			return nil, err
 		}
 	}
 	if c.From == "" {
-		return "", nil
+		return x.found, nil
 	}
 	x.before = w.rulesAbove(f, c.From, nil)
 	x.after = w.rulesAbove(f, c.To, c.Rules)
 	if x.before.Empty() && x.after.Empty() { // Rule files inside a directory move with it.
-		return "", nil
+		return x.found, nil
 	}
 	before, after := x.before.In(c.From.Dir()), x.after.In(c.To.Dir())
-	return x.visit(&before, &after, c.From, c.To)
+	return x.found, x.visit(&before, &after, c.From, c.To)
 }
 
 // RuleOnDisk is like Rule, but reads the rule files, and knows nothing of those that are still to come.
@@ -71,7 +74,10 @@ func RulesOf(f vfs.FS, p id.Path) (*ignore.Rules, error) {
 // rulesAbove reads the rules that apply to p. Those in replaced take the place of the files.
 func (w *Watcher) rulesAbove(f vfs.FS, p id.Path, replaced map[id.Path]*ignore.Rules) *ignore.Set {
 	var set ignore.Set
-	set.SetLocal(w.rules.local())
+	w.rules.mu.RLock()
+	set.SetLocal(w.rules.set.Local())
+	set.ShareHeld(&w.rules.set)
+	w.rules.mu.RUnlock()
 	for dir := p; dir != ""; {
 		dir = dir.Dir()
 		rules, ok := replaced[dir]
@@ -89,13 +95,14 @@ type exposure struct {
 	fs            vfs.FS
 	index         Index
 	before, after *ignore.Set
+	found         Held
 }
 
 // search examines the contents of the directory from, whose path becomes to.
-func (x exposure) search(from, to id.Path) (id.Path, error) {
+func (x exposure) search(from, to id.Path) error {
 	names, err := x.fs.ReadDir(from)
 	if err != nil {
-		return "", nil // A scan cannot read it either.
+		return nil // A scan cannot read it either.
 	}
 	var rules *ignore.Rules
 	if slices.Contains(names, ignore.Name) {
@@ -111,42 +118,40 @@ func (x exposure) search(from, to id.Path) (id.Path, error) {
 
 	before, after := x.before.In(from), x.after.In(to)
 	for _, name := range names {
-		if found, err := x.visit(&before, &after, from.Join(name), to.Join(name)); err != nil || found != "" {
-			return found, err
+		if err := x.visit(&before, &after, from.Join(name), to.Join(name)); err != nil {
+			return err
 		}
 	}
-	return "", nil
+	return nil
 }
 
 // visit examines the tree at p, whose path becomes moved. The scopes are those of the two parents.
-func (x exposure) visit(before, after *ignore.Scope, p, moved id.Path) (id.Path, error) {
+func (x exposure) visit(before, after *ignore.Scope, p, moved id.Path) error {
 	st, err := x.fs.Lstat(p)
 	if err != nil || st.Kind == vfs.Absent || p == id.ReservedName {
-		return "", nil
+		return nil
 	}
 	isDir := st.Kind == vfs.Dir
-	if x.protects(after.Match(moved, isDir)) {
-		return "", nil
+	if isLasting(after.Match(moved, isDir)) {
+		return nil
 	}
 	if before.Match(p, isDir).Ignored() {
 		recorded, indexed, err := x.index.Lookup(p)
 		if err != nil {
-			return "", indexError(p, err)
+			return indexError(p, err)
 		}
 		hasPrivateEdit := x.Hostile && !isDir && !recorded.Same(st)
 		if !indexed || hasPrivateEdit {
-			return p, nil
+			x.found[moved] = inodeAt(x.fs, p.Dir())
+			return nil
 		}
 	}
 	if isDir {
 		return x.search(p, moved)
 	}
-	return "", nil
+	return nil
 }
 
-func (x exposure) protects(m ignore.Match) bool {
-	if !m.Ignored() {
-		return false
-	}
-	return !x.Hostile || !m.Rule.Unusable()
-}
+// isLasting reports whether m ignores a path because of a rule. An unusable rule file is about to be repaired, and
+// a hold may not have been stored yet.
+func isLasting(m ignore.Match) bool { return m.Ignored() && !m.Rule.Unusable() && !m.Rule.Held() }

@@ -24,6 +24,8 @@ type RuleFiles map[id.Path][]byte
 func (w *Watcher) Filter(f vfs.FS, root id.Path, saved RuleFiles) Filter {
 	x := Filter{New(w.opts), root, saved != nil}
 	x.w.opts.RulesChanged = nil
+	x.w.opts.HeldChanged = nil
+	x.w.Hold(w.Held())
 	x.w.rules.active.Store(true)
 	x.w.rules.setLocal(w.rules.local())
 	x.w.Refresh(f, root)

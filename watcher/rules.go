@@ -45,6 +45,9 @@ type rules struct {
 	set   ignore.Set
 	stats map[id.Path]vfs.Stat // stat of each rule file, by directory
 	retry map[id.Path]struct{} // directories whose rule file must be read again
+	held  Held
+	// heldNames has the names of the held paths, by the inode number of their directory.
+	heldNames map[uint64]map[string]bool
 }
 
 // scope returns the rules that apply to the entries of dir.
@@ -141,6 +144,7 @@ func (r *rules) problems() (out []BlockedPath) {
 // stay active while the file is being written. An unusable file causes all new paths to be
 // ignored.
 func (w *Watcher) loadRules(f vfs.FS, dir id.Path) (changed bool) {
+	w.followHeld(f, dir)
 	r, p := &w.rules, dir.Join(ignore.Name)
 	st, err := statRules(f, p)
 	if err != nil {

@@ -166,6 +166,9 @@ func (l *loop) finishScan(r scanResult) {
 	if r.err == nil {
 		l.w.unblockWithin(s.under, s.number)
 	}
+	if s.all { // Events for held paths may have been lost.
+		l.w.noteHeldChange()
+	}
 	l.scheduleAudit(now)
 	if s.done != nil {
 		s.done(r)
@@ -372,6 +375,9 @@ func (l *loop) handleEvent(f vfs.FS, change event, writeFollows bool) {
 			path = db
 			change.op = opWrite
 		}
+	}
+	if change.op != opWrite && l.w.isHeld(path) {
+		l.w.noteHeldChange()
 	}
 	if l.skipsEvent(f, change, path) {
 		return

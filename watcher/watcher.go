@@ -71,6 +71,8 @@ type Options struct {
 	UnwatchedEvery time.Duration
 	// RulesChanged, if set, is called when an ignore file is loaded or gone. It must not block.
 	RulesChanged func()
+	// HeldChanged, if set, is called when a held path may have appeared or gone. It must not block.
+	HeldChanged func()
 
 	// Injector, if set, replaces operating system events and disables mount watching.
 	Injector *Injector

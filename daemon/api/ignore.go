@@ -7,7 +7,12 @@ var (
 		Summary: "Stop tracking the paths that ignore rules match, without deleting them on any node",
 		Web:     true, Route: ByFolder, OwnerOnly: "forget its paths",
 	})
-	// OpIgnoreRules fails if the file is not a regular file with UTF-8 text.
+	OpUnignored = unary[UnignoredRequest, UnignoredResult](Operation{
+		Name: "folder/unignored", Timeout: scanTimeout,
+		Summary: "List the files that are held because they are no longer ignored, and send them or keep them private",
+		Web:     true, Route: ByFolder, Guest: GuestAllowed,
+	})
+	// OpIgnoreRules fails if the file is not a regular file with text.
 	OpIgnoreRules = unary[IgnoreRulesRequest, IgnoreRules](Operation{
 		Name: "ignore/get", Timeout: quickTimeout,
 		Summary: "Read the ignore file in a folder's root",
@@ -56,6 +61,35 @@ type TranslatedRules struct {
 	// AlreadySynced counts the files that the rules match but the folder already has. This node
 	// neither sends nor receives them.
 	AlreadySynced int `json:"already_synced,omitempty"`
+}
+
+// The values of UnignoredRequest.Decision.
+const (
+	DecisionSend        = "send"
+	DecisionKeepPrivate = "keep_private"
+)
+
+// UnignoredRequest concerns the files at or below Target that this node holds back, because a change from
+// elsewhere has taken their ignore rule away.
+type UnignoredRequest struct {
+	Target Target `json:"target"`
+	// Decision is "send" or "keep_private". If it is empty, the files are only listed.
+	Decision string `json:"decision,omitempty"`
+	// Version, if set, makes the request fail unless the files are those of an earlier result.
+	Version string `json:"version,omitempty"`
+}
+
+// MaxUnignoredSample limits the sample in UnignoredResult.Paths.
+const MaxUnignoredSample = 1000
+
+// UnignoredResult describes the files that were held when the request arrived.
+type UnignoredResult struct {
+	Folder   string `json:"folder"`
+	Decision string `json:"decision,omitempty"`
+	// Paths leaves out the contents of directories.
+	Paths PlanPaths `json:"paths"`
+	// Version is an opaque value that identifies all of the paths.
+	Version string `json:"version"`
 }
 
 // ForgetIgnoredRequest stops tracking all paths of a folder that an ignore rule matches.

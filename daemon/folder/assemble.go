@@ -33,10 +33,15 @@ func (e *Engine) assemble() {
 	e.watch = watcher.New(watcher.Options{
 		FS: ws.Open, Root: o.Root, Folder: o.ID, Index: index, Head: index, Databases: index, Only: o.Only,
 		ScanEvery: o.ScanEvery, Settle: o.Settle, Injector: o.Signals, Log: o.Log,
-		DirCTimes:    o.SharedAttrs != 0 && !receiveOnly,
-		Installing:   func(p id.Path) (installing, skip bool) { return e.puller.Installing(p) },
-		RulesChanged: func() { e.census.noteRules() },
+		DirCTimes:  o.SharedAttrs != 0 && !receiveOnly,
+		Installing: func(p id.Path) (installing, skip bool) { return e.puller.Installing(p) },
+		RulesChanged: func() {
+			e.census.noteRules()
+			raise(e.unignored.changed)
+		},
+		HeldChanged: func() { raise(e.unignored.changed) },
 	})
+	e.unignored = &unignored{ws: ws, watch: e.watch, changed: make(chan struct{}, 1)}
 	e.scope = newScope(ws, e.watch, o)
 	e.census = newCensus(ws, e.watch, e.scope, e.board)
 	e.aside = e.newAsideRecorder()
@@ -49,7 +54,7 @@ func (e *Engine) assemble() {
 		Damaged:        e.recovery.Damaged,
 		HasOnlyIgnored: e.watch.HasOnlyIgnored,
 		Rule:           e.watch.Rule,
-		Exposed:        e.watch.Exposed,
+		HoldExposed:    e.unignored.hold,
 		MaySend:        e.scope.maySendLateWrite,
 	})
 	e.packer = content.NewPacker(ws, e.inbox.exclusively, o.Thin, func() content.Upload {
@@ -93,7 +98,7 @@ func (e *Engine) newLoop() *loop {
 	o, ws := e.opts, e.ws
 	l := &loop{
 		ws: ws, scope: e.scope, board: e.board, watch: e.watch, puller: e.puller, packer: e.packer,
-		checker: e.checker, restore: e.restore, census: e.census,
+		checker: e.checker, restore: e.restore, census: e.census, unignored: e.unignored,
 		lane: o.Lane, wake: o.Wake, moved: o.Moved, lacking: o.Lacking,
 		requests: e.inbox.requests, leaderChanged: e.inbox.leaderChanged, rightsChanged: e.inbox.rightsChanged,
 		outbox: outbox.New(ws, o.Lane),

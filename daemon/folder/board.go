@@ -44,6 +44,10 @@ type snapshot struct {
 	rejected   []Blocked
 	authors    []id.Node
 	reserved   []id.Path
+	// unignored has the paths that wait for a decision; see Engine.Unignored. It is out of date while
+	// reviewsUnignored is true.
+	unignored        []id.Path
+	reviewsUnignored bool
 	// undiscarded has the reserved subtrees whose transactions cannot be discarded.
 	undiscarded []Blocked
 	// stillSynced, ignoredHere and stranded are described at Info.

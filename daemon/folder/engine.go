@@ -180,6 +180,8 @@ type Engine struct {
 	restore  *restoreguard.Guard
 	census   *census
 	aside    *aside.Recorder
+	// unignored is only handed on, to the puller and the loop.
+	unignored *unignored
 	// ingest configures the loop's ingester.
 	ingest ingest.Options
 
@@ -306,6 +308,9 @@ func (e *Engine) prepare(ctx context.Context, l *loop) error {
 		return err
 	}
 	if err := e.scope.loadLocalRules(); err != nil {
+		return err
+	}
+	if err := l.unignored.load(); err != nil {
 		return err
 	}
 	l.policy = e.scope.policy()

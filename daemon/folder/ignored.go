@@ -17,6 +17,7 @@ type IgnoredPath struct {
 	// RuleFile, Line and Pattern identify the rule. If the file is unusable, Line is 0 and Pattern says
 	// why. If the "only" setting excludes the path, RuleFile is empty and Pattern is that setting.
 	// For a built-in rule, RuleFile is empty and Pattern starts with "built-in:".
+	// For a path that is held, RuleFile is empty and Pattern says so.
 	RuleFile id.Path
 	Line     int
 	Pattern  string
@@ -82,6 +83,8 @@ func (in *Inspector) ruleOf(p id.Path, kind vfs.Kind) *reason.Reason {
 	switch {
 	case !m.Ignored():
 		return reason.OnlyIgnoredContents()
+	case m.Rule.Held():
+		return reason.NoLongerIgnored()
 	case m.Rule.Only():
 		return reason.Excluded(m.Rule.Text)
 	case m.Rule.BuiltIn():
@@ -110,7 +113,7 @@ func (in *Inspector) ignoredBy(f vfs.FS, p id.Path, kind vfs.Kind) (rule Ignored
 	if m.Rule.BuiltIn() {
 		return IgnoredPath{Path: p, Kind: kind, Pattern: builtInPrefix + m.Rule.Text}, true, nil
 	}
-	if m.Rule.Only() {
+	if m.Rule.Only() || m.Rule.Held() {
 		return IgnoredPath{Path: p, Kind: kind, Pattern: m.Rule.Text}, true, nil
 	}
 	return IgnoredPath{p, kind, m.File(), m.Rule.Line, m.Rule.Text}, true, nil

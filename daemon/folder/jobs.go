@@ -87,6 +87,7 @@ func (l *loop) finishInstalling(j *job) error {
 		return j.err
 	}
 	l.ingester.Installed()
+	l.unignored.noteChange()
 	l.dirTimes.End(j.Ops, j.results)
 	l.pulls.Finish(j.Job, j.results)
 	for i, op := range j.Ops {

@@ -52,6 +52,8 @@ type loop struct {
 	checker *integrity.Checker
 	restore *restoreguard.Guard
 	census  *census
+	// unignored is shared with the job that is being installed.
+	unignored *unignored
 	// lane, wake, moved and lacking are described at Options.
 	lane           *propose.Lane
 	wake           <-chan struct{}
@@ -121,6 +123,8 @@ func (l *loop) run(ctx context.Context) error {
 		case r := <-l.servableRequests():
 			err = l.outbox.TrackAppended() // A wait must include them.
 			l.serve(r)
+		case <-l.unignored.changed:
+			l.unignored.noteChange()
 		case <-committed:
 		case <-l.lane.Grown():
 		case <-l.leaderChanged:
@@ -259,6 +263,11 @@ func (l *loop) stepLocal(ctx context.Context, t trees) error {
 
 // stepRemote brings changes from the head to the disk.
 func (l *loop) stepRemote(ctx context.Context, t trees) error {
+	if isDue(l.unignored.deadline()) {
+		if err := l.unignored.review(); err != nil {
+			return err
+		}
+	}
 	if err := l.followHead(t); err != nil {
 		return err
 	}
@@ -305,6 +314,7 @@ func (l *loop) noteUpdates(updates []reconcile.Update) {
 	}
 	if len(updates) > 0 {
 		l.pulls.Retry(materialize.Raced)
+		l.unignored.noteChange()
 	}
 }
 
@@ -425,7 +435,7 @@ func (l *loop) untilDue() time.Duration {
 		deadlines = append(deadlines, l.ingester.Deadline())
 	}
 	if !l.jobs.isInstalling() {
-		deadlines = append(deadlines, l.pulls.Deadline(), l.outbox.Deadline())
+		deadlines = append(deadlines, l.pulls.Deadline(), l.outbox.Deadline(), l.unignored.deadline())
 	}
 	wait := time.Hour
 	for _, t := range deadlines {
@@ -457,6 +467,8 @@ func (l *loop) publish() {
 		s.unsent = unsent
 		s.tentative = l.tentative.Status(pulls)
 		s.rejected = rejected
+		s.unignored = l.unignored.waiting
+		s.reviewsUnignored = l.unignored.isStale
 		s.withdrawals = l.withdrawals
 		s.untracked = l.untracked
 		s.authors = l.authors

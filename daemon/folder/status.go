@@ -56,6 +56,9 @@ func (s snapshot) blocked(watch *watcher.Watcher) []Blocked {
 		causes[p.Path] = p.Reason
 	}
 	maps.Copy(causes, s.local.Refused)
+	for _, p := range s.unignored {
+		causes[p] = reason.NoLongerIgnored()
+	}
 	for _, b := range slices.Concat(s.rejected, s.undiscarded) {
 		causes[b.Path] = b.Reason
 	}
@@ -237,6 +240,7 @@ type Problems struct {
 // Problems returns the current problems with a sample of at most limit paths. It does no I/O.
 func (in *Inspector) Problems(limit int) Problems {
 	s := in.board.get()
+	s.unignored = nil // Other machines receive the result, and a held file is none of their business.
 	out := Problems{
 		Err: s.err, Held: in.HeldDeletes(),
 		LocalOnly: len(s.local.LocalOnly), Skipped: s.pulls.Counts[schedule.Skipped],

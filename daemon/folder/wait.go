@@ -230,6 +230,7 @@ func (e *Engine) retryAndWait(ctx context.Context, revision id.Revision) error {
 	}
 	err := e.inbox.tell(ctx, func(l *loop) {
 		l.pulls.Retry(materialize.Raced, materialize.Busy, materialize.Missing, materialize.Blocked, materialize.NoSpace)
+		l.unignored.noteChange()
 	})
 	if err != nil {
 		return err
@@ -238,7 +239,7 @@ func (e *Engine) retryAndWait(ctx context.Context, revision id.Revision) error {
 		if err := heldError(e.deletes); err != nil {
 			return false, err
 		}
-		if s.pulls.Attempted < int64(revision) {
+		if s.pulls.Attempted < int64(revision) || s.reviewsUnignored {
 			return false, nil
 		}
 		blocked := slices.DeleteFunc(s.blocked(e.watch), func(b Blocked) bool {
@@ -287,6 +288,7 @@ func (e *Engine) Unsent() error {
 	}
 	s := e.board.get()
 	s.pulls.Blocked = nil // Those are the changes of other machines.
+	s.unignored = nil     // Those count as ignored until the user sends them.
 	unsent := slices.DeleteFunc(s.blocked(e.watch), func(b Blocked) bool { return b.Reason.Code == reason.NeverSynced.Code() })
 	unsent = append(unsent, sorted(s.local.LocalOnly)...)
 	for _, p := range s.reserved {

@@ -217,7 +217,7 @@ func (in *Inspector) explainPath(
 	// A deleted or blocked directory stands for its contents, which are then not listed themselves.
 	for dir := p.Dir(); dir != "" && x.Step == ""; dir = dir.Dir() {
 		switch parent := pending[dir]; {
-		case parent.Reason.Is(reason.DeletionHeld), parent.Reason.Is(reason.DeletedLocally):
+		case parent.Reason.Is(reason.NoLongerIgnored), parent.Reason.Is(reason.DeletionHeld), parent.Reason.Is(reason.DeletedLocally):
 			x = parent
 		case parent.Reason.Is(reason.ScanFailed), parent.Reason.Is(reason.NeverSynced), ingest.IsRefusal(parent.Reason):
 			x = Explanation{Step: Stuck, Reason: reason.ParentBlocked(string(dir), parent.Reason)}

@@ -76,6 +76,7 @@ func (n *node) api() api.Handlers {
 	api.OpBeginTransaction.Handle(h, folders.BeginTransaction)
 	api.OpEndTransaction.Handle(h, folders.EndTransaction)
 	api.OpForgetIgnored.Handle(h, folders.ForgetIgnored)
+	api.OpUnignored.Handle(h, folders.Unignored)
 	api.OpIgnored.Handle(h, folders.Ignored)
 	api.OpIgnoreRules.Handle(h, folders.IgnoreRules)
 	api.OpSetIgnoreRules.Handle(h, folders.SetIgnoreRules)

@@ -39,7 +39,7 @@ func TestHostileOwner(t *testing.T) {
 		"delete the rules":       func(o *trap) { o.publish(buried(o.rules)) },
 		"rename the rules":       func(o *trap) { o.publish(renamed(o.rules, "rules")) },
 		"override the rules":     func(o *trap) { o.publish(o.newFile(o.app.Entry, ".lockstepignore", "!*")) },
-		"rename a directory":     func(o *trap) { o.publish(renamed(o.app, "exposed")) },
+		"rename a directory":     (*trap).renameDirectory,
 		"delete everything":      func(o *trap) { o.publish(buried(o.rules), buried(o.app), buried(o.dir)) },
 		"adopt ignored files":    (*trap).adoptIgnoredFiles,
 		"want lookalikes":        (*trap).wantLookalikes,
@@ -361,6 +361,16 @@ func (o *trap) guessHash() {
 	}
 	o.exchange()
 	wantNoFile(o.t, o.guest.root, loot...)
+}
+
+// renameDirectory takes an ignored file away from its rule. The ignored files move with the directory.
+func (o *trap) renameDirectory() {
+	o.publish(renamed(o.app, "exposed"))
+	moved := make(map[string]string)
+	for path, content := range o.private {
+		moved[strings.Replace(path, "d/app/", "d/exposed/", 1)] = content
+	}
+	o.private = moved
 }
 
 func (o *trap) adoptIgnoredFiles() {

@@ -206,6 +206,16 @@ func Literal(p id.Path) string {
 	return pattern.String()
 }
 
+// OnlyAddsTo reports whether r is old, which may be nil, followed by rules without exceptions. It then
+// ignores all that old does.
+func (r *Rules) OnlyAddsTo(old *Rules) bool {
+	if r == nil || r.Reason() != "" || old.Reason() != "" {
+		return false
+	}
+	added, hasOld := bytes.CutPrefix(r.Text(), old.Text())
+	return hasOld && !bytes.HasPrefix(added, []byte("!")) && !bytes.Contains(added, []byte("\n!"))
+}
+
 // Len is the number of rules.
 func (r *Rules) Len() int { return len(r.rules) }
 

@@ -8,7 +8,8 @@ type Set struct {
 	files  map[id.Path]*Rules
 	local  *Rules
 	only   *Only
-	weight int // total weight of files
+	held   map[id.Path]map[string]bool // names by directory; never modified
+	weight int                         // total weight of files
 }
 
 const (
@@ -54,8 +55,10 @@ func (s *Set) CanRetry(dir id.Path) bool {
 // Get returns the rules of the file in dir, nil if there is none.
 func (s *Set) Get(dir id.Path) *Rules { return s.files[dir] }
 
-// Empty reports whether the set has neither rule files nor an Only.
-func (s *Set) Empty() bool { return len(s.files) == 0 && s.local == nil && s.only == nil }
+// Empty reports whether the set has no rule files, no holds and no Only.
+func (s *Set) Empty() bool {
+	return len(s.files) == 0 && len(s.held) == 0 && s.local == nil && s.only == nil
+}
 
 // Each calls f with every directory that has a rule file, in no order.
 func (s *Set) Each(f func(dir id.Path, r *Rules)) {
@@ -68,7 +71,7 @@ func (s *Set) Each(f func(dir id.Path, r *Rules)) {
 type Match struct {
 	Dir  id.Path
 	Rule *Rule
-	// Local is true if the rule is in LocalFile.
+	// Local is true if the rule is in LocalFile, or is a hold.
 	Local bool
 }
 
@@ -103,6 +106,7 @@ type Scope struct {
 	inherited Match      // set if the directory itself is ignored
 	local     *Rules
 	only      *Only
+	held      map[string]bool // names in dir
 }
 
 // ruleFile is a parsed rule file and its directory.
@@ -119,6 +123,7 @@ func (s *Set) In(dir id.Path) Scope {
 	}
 	for at := 0; ; {
 		sc.dir = dir[:at]
+		sc.held = s.held[sc.dir]
 		if r := s.files[sc.dir]; r != nil {
 			sc.files = append([]ruleFile{{sc.dir, r}}, sc.files...)
 		}
@@ -153,11 +158,16 @@ func (sc *Scope) match(p id.Path, dir bool) Match {
 		base--
 	}
 	shared := sc.matchShared(p, base, dir)
-	if sc.local == nil || shared.Ignored() {
+	if shared.Ignored() {
 		return shared
 	}
-	if r := sc.local.last(string(p), base, dir); r != nil && r.Ignores() {
-		return Match{Rule: r, Local: true}
+	if sc.local != nil {
+		if r := sc.local.last(string(p), base, dir); r != nil && r.Ignores() {
+			return Match{Rule: r, Local: true}
+		}
+	}
+	if sc.held[string(p[base:])] {
+		return Match{Rule: heldRule, Local: true}
 	}
 	return shared
 }

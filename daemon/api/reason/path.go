@@ -109,13 +109,9 @@ var (
 		Text:   "the folder's version is waiting, because you have something ignored under that name; yours was neither sent nor changed",
 		Advice: "move yours away to receive it, or keep yours by running `lockstep folder forget --ignored` on a machine that has the other",
 	})
-	RenameExposesIgnored = define1("rename_exposes_ignored", path, Message{
-		Text:   "it has not been renamed here, because {path} would no longer be ignored and would be sent",
-		Advice: "add a rule for its new path to .lockstepignore or .lockstep/ignore, or move it away",
-	})
-	RulesExposeIgnored = define1("rules_expose_ignored", path, Message{
-		Text:   "someone else's change to the ignore rules has not been applied here, because {path} would no longer be ignored and would be sent",
-		Advice: "to keep it private, add a rule to .lockstep/ignore, then pause and resume the folder; to send it, move it out of the folder and back once the rules have changed",
+	NoLongerIgnored = define("no_longer_ignored", Message{
+		Text:   "it has not been sent, because it was ignored until a change from elsewhere took its rule away",
+		Advice: "run `lockstep folder unignored {folder} --keep-private`, or `lockstep folder unignored {folder} --send`",
 	})
 	PrivateEdit = define("private_edit", Message{
 		Text:   "your edit was not sent, because an ignore rule matches the file and someone else may have put it there",

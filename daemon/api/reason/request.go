@@ -6,7 +6,7 @@ var (
 		Text: "this machine may still have them: see `lockstep history checkpoints`",
 	})
 	IgnoreFileReverted = define1("ignore_file_reverted", path, Message{
-		Text: "this changes or deletes the ignore file {path}, so every machine will send the files that are no longer ignored, including any secrets",
+		Text: "this changes or deletes the ignore file {path}, so files that are no longer ignored can be sent, including any secrets; other machines ask before they send theirs",
 	})
 	RollbackHeld = define1("rollback_held", folder, Message{
 		Text: "deletions are held for approval; run `lockstep folder allow {folder}` to sync them",

@@ -30,7 +30,7 @@ func (j *Job) Commit(ctx context.Context, fits []bool) ([]materialize.Result, er
 			t.fail(stale)
 		}
 	}
-	if err := j.checkForeign(); err != nil {
+	if err := j.checkItems(); err != nil {
 		return nil, err
 	}
 	for _, t := range j.tasks {
@@ -175,9 +175,7 @@ func (j *Job) rename(tasks []*task) error {
 	hasOtherParty := j.ws.HasOtherParty()
 	for i, t := range tasks {
 		moves[i] = materialize.Move{From: t.From, To: t.Path, Expect: t.Old.Stat, InUse: t.inUse()}
-		if hasOtherParty {
-			moves[i].Check = j.puller.moveCheck(t)
-		}
+		moves[i].Check = j.puller.moveCheck(t, hasOtherParty)
 	}
 	return j.puller.exec.Move(moves, func(results []materialize.Result) error {
 		for i, r := range results {

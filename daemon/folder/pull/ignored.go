@@ -6,7 +6,6 @@ import (
 	"github.com/zeebo/blake3"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -76,12 +75,58 @@ func isCopy(f vfs.FS, path id.Path, st vfs.Stat, e entry.Entry) bool {
 	return id.Digest(hash.Sum(nil)) == e.Hash
 }
 
-// checkExposure blocks t, which makes the change c, if that would take an ignored path away from its rule.
-func (p *Puller) checkExposure(f vfs.FS, t *task, c watcher.Change) {
-	why, err := p.exposure(f, c)
-	if err != nil {
-		t.fail(ioFailure(reason.StageFailed.Code(), err))
-	} else if why != nil {
-		t.fail(materialize.Result{State: materialize.Blocked, Reason: why})
+// changesRules reports whether t replaces or removes an ignore file, or adds one.
+func (t *task) changesRules() bool { return t.Path.Base() == ignore.Name && t.changesInode() }
+
+func isVacant(f vfs.FS, p id.Path) bool {
+	st, err := f.Lstat(p)
+	return err == nil && st.Kind == vfs.Absent
+}
+
+// holdBeforeItem holds the paths that an item that changes an ignore file would expose. The item fails if
+// that is not possible.
+func (j *Job) holdBeforeItem(f vfs.FS, item int) {
+	t := j.items[item]
+	var rules *ignore.Rules
+	var err error
+	if t.Kind == reconcile.Install {
+		if j.staged.Err(item) != nil {
+			return // The executor reports it.
+		}
+		if rules, err = watcher.RulesOf(f, j.staged.Path(item)); err != nil {
+			t.fail(ioFailure(reason.StageFailed.Code(), err))
+			return
+		}
 	}
+	c := watcher.Change{Rules: map[id.Path]*ignore.Rules{t.Path.Dir(): rules}, Hostile: j.ws.HasOtherParty()}
+	if err := j.puller.holdExposed(f, c); err != nil {
+		t.fail(ioFailure(reason.WriteFailed.Code(), err))
+	}
+}
+
+// holdBeforeMove holds the paths that the move t would take away from their rules.
+func (p *Puller) holdBeforeMove(f vfs.FS, t *task, hostile bool) error {
+	c := watcher.Change{From: t.From, To: t.Path, Rules: map[id.Path]*ignore.Rules{}, Hostile: hostile}
+	if t.From.Base() == ignore.Name {
+		c.Rules[t.From.Dir()] = nil
+	}
+	if t.Path.Base() == ignore.Name {
+		rules, err := watcher.RulesOf(f, t.From)
+		if err != nil {
+			return err
+		}
+		c.Rules[t.Path.Dir()] = rules
+	}
+	movesOnlySyncedFile := t.Old.Kind != entry.Dir && len(c.Rules) == 0 && !hostile
+	if movesOnlySyncedFile {
+		return nil
+	}
+	return p.holdExposed(f, c)
+}
+
+func (p *Puller) holdExposed(f vfs.FS, c watcher.Change) error {
+	if p.opts.HoldExposed == nil {
+		return nil
+	}
+	return p.opts.HoldExposed(f, c)
 }

@@ -49,8 +49,9 @@ type Options struct {
 	Includes func(p id.Path, isDir bool) bool
 	// Rule, if set, returns the ignore rule that applies to a path.
 	Rule func(p id.Path, isDir bool) ignore.Match
-	// Exposed, if set, returns an ignored path that a change would cause to be sent, or "".
-	Exposed func(vfs.FS, watcher.Change) (id.Path, error)
+	// HoldExposed, if set, is called before a change to the disk, and keeps the ignored paths from being sent that
+	// no rule matches afterwards. An error prevents the change.
+	HoldExposed func(vfs.FS, watcher.Change) error
 	// MaySend, if set, reports whether a late write to the file of an entry may be proposed.
 	MaySend func(id.Path, entry.ID) bool
 }

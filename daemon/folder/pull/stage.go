@@ -21,7 +21,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/rules"
-	"github.com/lockstep-sync/lockstep/watcher"
 )
 
 // A Job is a list of prepared operations. It must end with Commit or Discard.
@@ -248,8 +247,6 @@ func (j *Job) checkDisk(f vfs.FS) {
 			t.fail(ioFailure(reason.WriteFailed.Code(), err))
 		case refusal != nil:
 			t.fail(materialize.Result{State: materialize.Blocked, Reason: refusal})
-		case t.Kind == reconcile.Move && t.Old.Kind == entry.Dir:
-			j.puller.checkExposure(f, t, watcher.Change{From: t.From, To: t.Path})
 		case !t.writes():
 		case expect.Kind != vfs.Absent || t.New.Size >= largeFile:
 			if st, err := workspace.Lstat(dirs, t.Path); err != nil {

@@ -101,7 +101,7 @@ func (w *Workspace) startGeneration(onDisk id.Revision, acceptRestored bool) err
 	if openErr == nil && nameIsDurable && canOverwrite(current) {
 		err = overwrite(current, formatGeneration(next))
 	} else {
-		err = replace(f, generationPath, formatGeneration(next))
+		err = ReplaceFile(f, generationPath, formatGeneration(next))
 	}
 	if err != nil {
 		return fmt.Errorf("write the folder's generation: %w", err)
@@ -124,7 +124,8 @@ func overwrite(h vfs.Handle, text string) error {
 	return h.Sync()
 }
 
-func replace(f vfs.FS, p id.Path, text string) error {
+// ReplaceFile atomically and durably writes a file in the folder's reserved directory.
+func ReplaceFile(f vfs.FS, p id.Path, text string) error {
 	temporary := p + ".tmp"
 	_ = f.Unlink(temporary) // Create reports one that is in the way.
 	h, err := f.Create(temporary, 0o600)

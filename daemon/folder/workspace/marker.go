@@ -59,5 +59,5 @@ func (w *Workspace) stampMarker(f vfs.FS) (int64, error) {
 		}
 		_ = h.Close() // Nothing was written.
 	}
-	return original, replace(f, markerPath, stamped)
+	return original, ReplaceFile(f, markerPath, stamped)
 }

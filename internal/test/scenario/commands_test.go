@@ -117,6 +117,11 @@ func (n *node) command(ctx context.Context, name string, args []string) {
 		n.verify(ctx, name == "repair", arg)
 	case "allow":
 		value(n.engine.Allow(ctx, "alice", false))
+	case "send":
+		value(n.engine.Unignored(ctx, id.Path(arg), folder.Send, ""))
+		n.dirty = true
+	case "keep-private":
+		value(n.engine.Unignored(ctx, id.Path(arg), folder.KeepPrivate, ""))
 	case "revert":
 		value(n.engine.Revert(ctx, false))
 	case "catch-up", "publish":

@@ -162,7 +162,7 @@ func TestIgnoredFilesOfGuestThatFoldsNames(t *testing.T) {
 	const script = `given .lockstepignore=/app/.env app/f=0
 		g: write app/.env=secret
 		a: {write app/.ENV=A|mv app APP}
-		g: await blocked {app/.ENV|APP}; restart; await blocked; has app/.env=secret
+		g: await blocked {app/.ENV|APP/.env}; restart; await blocked; has {app|APP}/.env=secret
 		fails "not in history" stored secret`
 	for _, variant := range variants(script) {
 		t.Run("", func(t *testing.T) {

@@ -176,12 +176,17 @@ func Open(o Options) (*Adopter, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
+	held, err := watcher.ReadHeld(f)
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
 	v := ws.Machine.View()
 	folder := v.In(ws.ID)
 	a := &Adopter{
 		o: o, ws: ws, fs: f, view: v, folder: folder, remote: folder.Entries(), synced: ws.Local.Tree(ws.ID),
 		claimed: map[entry.ID]bool{},
 	}
+	a.rules.Hold(held.Paths())
 	a.selection = o.Only.Ignoring(localRules).Ignoring(o.Private)
 	if root, err := f.Lstat(""); err == nil {
 		a.privateRoot = root.Mode&(group|others) == 0

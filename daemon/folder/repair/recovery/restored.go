@@ -94,6 +94,11 @@ func (b Backup) compare(ctx context.Context, ws *workspace.Workspace, write func
 	defer view.Close()
 	folder := view.In(ws.ID)
 	c := &comparison{Backup: b, folder: folder, fs: f, head: folder.Entries(), rows: ws.Local.Tree(ws.ID), write: write}
+	held, err := watcher.ReadHeld(f)
+	if err != nil {
+		return Difference{}, err
+	}
+	c.rules.Hold(held.Paths())
 	if b.Generation.Revision != 0 {
 		retained, _, _, err := folder.Retained(b.Generation.Revision)
 		if err != nil {
