@@ -362,6 +362,7 @@ func newFolderRevertCommand(a *app) *cobra.Command {
 		Short: "Undo held or local-only changes",
 		Long: `Restore the committed versions of files whose deletion is held, files that a
 power loss may have damaged, and files changed on a receive-only machine.
+The deletions that got through before the rest was held are undone too.
 
 Local files that are replaced are moved to .lockstep/reverted in the folder, and
 stay there until you delete them.
@@ -394,11 +395,7 @@ func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) err
 		printCatchUp(a, title, res)
 		return nil
 	}
-	format := "%s: restored %s from history\n"
-	if res.DryRun {
-		format = "%s: would restore %s from history\n"
-	}
-	fmt.Fprintf(a.out.Stdout, format, title, output.Plural(uint64(res.Restored), "path", "paths"))
+	printRestored(a, title, res)
 	switch {
 	case res.Displaced > 0 && res.DryRun:
 		fmt.Fprintf(a.out.Stdout, "%s: would move %s with local changes to .lockstep/reverted\n", title, output.Plural(uint64(res.Displaced), "path", "paths"))
@@ -406,6 +403,26 @@ func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) err
 		fmt.Fprintf(a.out.Stdout, "%s: moved %s with local changes to %s\n", title, output.Plural(uint64(res.Displaced), "path", "paths"), output.Printable(res.DisplacedDir))
 	}
 	return nil
+}
+
+// printRestored says how many files a revert has brought back, and how many it has not.
+func printRestored(a *app, title string, res api.FolderRevertResult) {
+	files := func(n int) string { return output.Plural(uint64(n), "file is", "files are") }
+	switch {
+	case res.DryRun:
+		fmt.Fprintf(a.out.Stdout, "%s: would restore %s from history\n", title, output.Plural(uint64(res.Restored), "file", "files"))
+	case res.Restored == 0:
+		fmt.Fprintf(a.out.Stdout, "%s: reverted the local changes\n", title)
+	case res.Restored > res.Pending:
+		fmt.Fprintf(a.out.Stdout, "%s: %s back\n", title, files(res.Restored-res.Pending))
+	}
+	if res.Pending > 0 {
+		fmt.Fprintf(a.out.Stdout, "%s: %s not on this machine yet; see `lockstep status`\n", title, files(res.Pending))
+	}
+	if res.Skipped > 0 {
+		const format = "%s: %s not coming back: deleted on another machine too, replaced by a newer file, or no longer in history\n"
+		fmt.Fprintf(a.out.Stdout, format, title, files(res.Skipped))
+	}
 }
 
 // printCatchUp describes how a folder that was restored from a backup catches up.

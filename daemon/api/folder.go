@@ -306,8 +306,13 @@ type FolderRevertRequest struct {
 type FolderRevertResult struct {
 	Name string `json:"name"`
 	ID   string `json:"id"`
-	// Restored counts paths that are reset to their committed version.
+	// Restored counts the files that come back from history, including those whose deletion got through before
+	// the rest was held. Pending counts those of them that were not on this machine's disk when the wait ended.
 	Restored int `json:"restored"`
+	Pending  int `json:"pending,omitempty"`
+	// Skipped counts the deleted files that cannot come back: another machine has deleted them too, newer files
+	// have their paths, or history has lost their content.
+	Skipped int `json:"skipped,omitempty"`
 	// Displaced counts paths that are moved into the directory DisplacedDir. An edited file counts as both.
 	Displaced    int    `json:"displaced"`
 	DisplacedDir string `json:"displaced_dir,omitempty"`

@@ -276,6 +276,9 @@ func listMissing(paths []id.Path) api.PlanPaths {
 	return planPaths(adopt.Paths{Count: len(paths), First: paths[:min(len(paths), maxListed)]})
 }
 
+// revertWait is how long FolderRevert waits for files to come back. It reports the rest as pending.
+const revertWait = 15 * time.Second
+
 // FolderRevert undoes held deletions and local-only changes, or lets a restored folder catch up.
 func (s *Service) FolderRevert(ctx context.Context, r api.FolderRevertRequest) (api.FolderRevertResult, error) {
 	const action = "revert"
@@ -299,7 +302,13 @@ func (s *Service) FolderRevert(ctx context.Context, r api.FolderRevertRequest) (
 			e.RecordSetAside(ctx)
 		}
 	}
+	if err == nil && !r.DryRun {
+		waitCtx, cancel := context.WithTimeout(ctx, revertWait)
+		defer cancel()
+		res.Pending = e.AwaitReverted(waitCtx, out)
+	}
 	res.Restored = out.Restored
+	res.Skipped = out.Skipped
 	res.Displaced = out.SetAside
 	if out.Where != "" {
 		res.DisplacedDir = filepath.Join(e.Root(), filepath.FromSlash(out.Where))
