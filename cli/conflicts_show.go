@@ -215,7 +215,7 @@ func writeConflict(a *app, d api.ConflictDetail, sides []*conflictText, diffs []
 		sb.WriteString("copy: none; the other version is only in history (conflicts=history)\n")
 	}
 	sb.WriteByte('\n')
-	t := output.NewTable("SIDE", "REVISION", "TIME", "MACHINE", "KIND", "SIZE")
+	t := output.NewTable("SIDE", "REVISION", "SAVED", "MACHINE", "KIND", "SIZE")
 	t.Right = map[int]bool{1: true, 5: true}
 	for _, s := range sides {
 		switch {

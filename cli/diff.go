@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -121,7 +122,9 @@ type differ struct {
 	t    *changeTable
 	stat *output.Table
 	n    int
-	doc  *jsonDoc
+	// tally counts as the daemon does for a revision.
+	tally api.Tally
+	doc   *jsonDoc
 
 	checkpoint     string // empty for the current history
 	added, removed uint64 // lines
@@ -153,6 +156,9 @@ func (d *differ) start(info api.DiffInfo) (err error) {
 
 func (d *differ) change(x api.PathChange) error {
 	d.n++
+	if state := cmp.Or(x.New, x.Old); state != nil {
+		d.tally.Add(x.Action, state.Kind == "directory")
+	}
 	switch {
 	case d.a.out.JSON:
 		it := diffJSON{PathChange: x}
@@ -211,12 +217,12 @@ func (d *differ) finish(r api.DiffRequest) error {
 		if err := d.stat.Print(d.a.out.Stdout); err != nil {
 			return err
 		}
-		fmt.Fprintf(d.a.out.Stdout, "%s to %s: %s, +%d -%d lines\n", from, to, output.Plural(uint64(d.n), "path", "paths"), d.added, d.removed)
+		fmt.Fprintf(d.a.out.Stdout, "%s to %s: %s, +%d -%d lines\n", from, to, changeTotal(d.tally), d.added, d.removed)
 	case !d.o.patch && !d.o.nameOnly:
 		if err := d.t.t.Print(d.a.out.Stdout); err != nil {
 			return err
 		}
-		fmt.Fprintf(d.a.out.Stdout, "%s to %s: %s\n", from, to, d.t.summary())
+		fmt.Fprintf(d.a.out.Stdout, "%s to %s: %s\n", from, to, summarizeChanges(d.tally))
 	}
 	if n := d.info.LocalChanges; n > 0 && r.NewRev.Kind == api.RevHead && r.NewRev.Back == 0 {
 		fmt.Fprintf(d.a.out.Stderr, "this diff excludes %s; run `lockstep wait` first\n",

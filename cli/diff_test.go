@@ -50,7 +50,7 @@ func TestDiff(t *testing.T) {
 	if req.NewRev.Kind != api.RevHead || req.New.Folder != "docs" {
 		t.Errorf("unexpected request %+v", req)
 	}
-	if !strings.HasSuffix(out, "docs@1 to docs@5: 1 created, 3 modified, 1 attribute-only, 1 renamed, 1 deleted\n") || !strings.Contains(out, "b.txt <- a.txt (edited)") {
+	if !strings.HasSuffix(out, "docs@1 to docs@5: 1 file created, 3 modified, 1 with new attributes, 1 renamed\n") || !strings.Contains(out, "b.txt <- a.txt (edited)") {
 		t.Errorf("got\n%s", out)
 	}
 	if !strings.Contains(w.err.String(), "this diff excludes 1 uncommitted local change;") {
@@ -86,7 +86,7 @@ func TestDiff(t *testing.T) {
 	if out := w.run(t, 0, "diff", "docs@1", "--name-only"); out != "new.txt\npic\nb.txt\nhuge\nd\nx\nl\n" {
 		t.Errorf("names %q", out)
 	}
-	if out := w.run(t, 0, "diff", "docs@1", "--stat"); !strings.Contains(out, "+1 -1") || !strings.HasSuffix(out, "docs@1 to docs@5: 7 paths, +2 -1 lines\n") {
+	if out := w.run(t, 0, "diff", "docs@1", "--stat"); !strings.Contains(out, "+1 -1") || !strings.HasSuffix(out, "docs@1 to docs@5: 6 files, +2 -1 lines\n") {
 		t.Errorf("stat\n%s", out)
 	}
 	var doc struct {

@@ -60,7 +60,7 @@ func TestRollbackWaitsForLocalFiles(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				api.OpRollback.Handle(w.fake, func(context.Context, api.RollbackRequest, func(api.RollbackChange) error) (api.RollbackResult, error) {
-					return api.RollbackResult{Folder: "docs", Target: 3, Previous: 11, Revision: 12, Changes: 9}, nil
+					return api.RollbackResult{Folder: "docs", Target: 3, Previous: 11, Revision: 12, Changes: 9, Tally: api.Tally{Files: 9}}, nil
 				})
 				n := 0
 				api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) {
@@ -73,7 +73,7 @@ func TestRollbackWaitsForLocalFiles(t *testing.T) {
 				if code := Main(ctx, w.Deps, []string{"rollback", "docs@3"}); code != 0 {
 					t.Errorf("exit %d", code)
 				}
-				const done = "rolled back docs to revision 3: 9 paths changed in revision 12\nundo: lockstep rollback docs@11\n"
+				const done = "rolled back docs to revision 3: 9 files changed in revision 12\nundo: lockstep rollback docs@11\n"
 				if got := w.out.String(); got != done+c.out {
 					t.Errorf("got %q", got)
 				}

@@ -376,7 +376,7 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 		place += ":" + res.Path
 	}
 	source := output.Printable(place)
-	n, target := output.Plural(res.Changes, "path", "paths"), api.FormatRevision(res.Target)
+	n, target := changeTotal(res.Tally), api.FormatRevision(res.Target)
 	unchanged := res.Revision == 0
 	if res.DryRun {
 		unchanged = res.Changes == 0
@@ -399,7 +399,7 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 		if err := preview.table.Print(a.out.Stdout); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(a.out.Stdout, "would roll back %s to revision %s: %s (%s)\n", source, target, n, summarizeChanges(res.Counts, 0))
+		_, err = fmt.Fprintf(a.out.Stdout, "would roll back %s to revision %s: %s\n", source, target, summarizeChanges(res.Tally))
 	default:
 		_, err = fmt.Fprintf(a.out.Stdout, "rolled back %s to revision %d: %s changed in revision %d\nundo: %s\n",
 			source, res.Target, n, res.Revision, shell.Commandf("lockstep rollback %s@%d", place, res.Previous))

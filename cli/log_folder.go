@@ -47,8 +47,12 @@ func formatRevision(c api.LogCommit, withHash bool) string {
 		}
 		detail(verb, describeChange(x))
 	}
-	if n := unlistedChanges(c); n > 0 {
-		fmt.Fprintf(&sb, "  and %s\n", output.Plural(n, "more change", "more changes"))
+	if unlistedChanges(c) > 0 {
+		total := ""
+		if c.Tally != nil {
+			total = fmt.Sprintf(": %s in all", changeTotal(*c.Tally))
+		}
+		fmt.Fprintf(&sb, "  and more%s\n", total)
 	}
 	if c.PrunedBefore > 0 {
 		noun := "revisions"

@@ -31,7 +31,7 @@ func TestFolderLogNamesChanges(t *testing.T) {
 				{Action: "rename", Path: "new", From: "old", Edited: true, Old: file, New: file},
 				{Action: "attributes", Path: "run.sh", Old: file, New: fileState(1, "0755", 4)},
 			}},
-			{Revision: 1, Origin: "import", Changes: 20000, Sample: imported},
+			{Revision: 1, Origin: "import", Changes: 20000, Tally: &api.Tally{Files: 19000}, Sample: imported},
 		} {
 			c.Time = commitTime
 			c.Node = "laptop"
@@ -60,7 +60,7 @@ revision 1  TIME  on laptop (import)
   added     2
   added     3
   added     4
-  and 19,995 more changes
+  and more: 19,000 files in all
 `, "TIME", output.Time(commitTime))
 	if out := w.run(t, 0, "log", "docs"); out != want {
 		t.Errorf("got\n%swant\n%s", out, want)

@@ -248,7 +248,7 @@ func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {
 		place += ":" + res.Path
 	}
 	source := output.Printable(place)
-	n := output.Plural(res.Changes, "path", "paths")
+	n := changeTotal(res.Tally)
 	switch {
 	case res.Changes == 0:
 		_, err = fmt.Fprintf(a.out.Stdout, "nothing to undelete in %s\n", source)
@@ -274,7 +274,7 @@ func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {
 	}
 	a.out.Notice(res.Notice)
 	if res.Held > 0 {
-		a.out.Notice(fmt.Sprintf("%s deletions are held for approval; restore those files with `%s`",
+		a.out.Notice(fmt.Sprintf("%s deletions need approval; restore those files with `%s`",
 			output.Count(res.Held), shell.Commandf("lockstep folder revert %s", res.Folder)))
 	}
 	if err == nil && pending {

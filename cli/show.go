@@ -51,13 +51,15 @@ func runShow(ctx context.Context, a *app, r api.ShowRequest) error {
 		return showJSON(ctx, a, svc, r)
 	}
 	t := newChangeTable()
-	var total uint64
+	var commit api.LogCommit
+	listed := 0
 	err = api.OpShow.Call(ctx, svc, r, func(it api.ShowItem) error {
 		if it.Commit != nil {
-			total = it.Commit.Changes
+			commit = it.Commit.LogCommit
 			a.out.Notice(it.Commit.Notice)
 			return printCommit(a, it.Commit)
 		}
+		listed++
 		return t.add(a.out.Stdout, *it.Change)
 	})
 	if err != nil {
@@ -66,16 +68,15 @@ func runShow(ctx context.Context, a *app, r api.ShowRequest) error {
 	if err := t.t.Print(a.out.Stdout); err != nil {
 		return err
 	}
-	listed := t.carried
-	for _, n := range t.counts {
-		listed += n
+	var notes []string
+	if commit.Tally != nil && commit.Tally.Files+commit.Tally.Directories > 0 {
+		notes = append(notes, summarizeChanges(*commit.Tally))
 	}
-	s := t.summary()
-	if r.Limit > 0 && listed < total && listed >= uint64(r.Limit) {
-		s += fmt.Sprintf("; the first %d of %s are listed", r.Limit, output.Plural(total, "change", "changes"))
+	if r.Limit > 0 && listed >= r.Limit && uint64(listed) < commit.Changes {
+		notes = append(notes, fmt.Sprintf("only the first %d changes are listed", r.Limit))
 	}
-	if s != "" {
-		_, err = fmt.Fprintf(a.out.Stdout, "%s\n", s)
+	if len(notes) > 0 {
+		_, err = fmt.Fprintln(a.out.Stdout, strings.Join(notes, "; "))
 	}
 	return err
 }
@@ -118,49 +119,22 @@ func showJSON(ctx context.Context, a *app, svc api.Service, r api.ShowRequest) e
 	return doc.close()
 }
 
-// changeTable prints changed paths. Paths that only moved with a renamed directory are counted
-// but not listed.
+// changeTable prints changed paths. Paths that only moved with a renamed directory are not listed.
 type changeTable struct {
-	t       *output.Table
-	carried uint64
-	counts  map[string]uint64
-}
-
-// actions lists the kinds of change, with their labels, in summary order.
-var actions = []struct{ action, done string }{
-	{"create", "created"}, {"modify", "modified"}, {"attributes", "attribute-only"}, {"rename", "renamed"}, {"delete", "deleted"},
+	t *output.Table
 }
 
 func newChangeTable() *changeTable {
 	t := output.NewTable("ACTION", "KIND", "SIZE", "PATH")
 	t.Right = map[int]bool{2: true}
-	return &changeTable{t: t, counts: map[string]uint64{}}
+	return &changeTable{t: t}
 }
 
 func (c *changeTable) add(w io.Writer, x api.PathChange) error {
 	if x.MovedWithParent {
-		c.carried++
 		return nil
 	}
-	c.counts[x.Action]++
 	return c.t.AddTo(w, x.Action, changeKind(x), changeSize(x), changePath(x))
-}
-
-// summary returns a line such as "2 created, 1 renamed".
-func (c *changeTable) summary() string { return summarizeChanges(c.counts, c.carried) }
-
-func summarizeChanges(counts map[string]uint64, carried uint64) string {
-	var parts []string
-	for _, x := range actions {
-		if n := counts[x.action]; n > 0 {
-			parts = append(parts, output.Count(n)+" "+x.done)
-		}
-	}
-	s := strings.Join(parts, ", ")
-	if carried > 0 {
-		s += fmt.Sprintf(" (%s more moved with a parent)", output.Count(carried))
-	}
-	return s
 }
 
 func changeKind(x api.PathChange) string {

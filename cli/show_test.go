@@ -32,6 +32,7 @@ func TestShow(t *testing.T) {
 		}
 		c := api.ShowCommit{Folder: "docs", Tags: []string{"v1"}, LogCommit: api.LogCommit{
 			Revision: 12, Time: commitTime, Node: "laptop", Origin: "rollback", Target: 7, Message: "undo\x1b", Changes: 5, Hash: "abcd",
+			Tally: &api.Tally{Files: 4, Actions: map[string]uint64{"create": 1, "attributes": 1, "rename": 1, "delete": 1}},
 		}}
 		err := emit(api.ShowItem{Commit: &c})
 		for _, x := range []api.PathChange{
@@ -52,7 +53,7 @@ func TestShow(t *testing.T) {
 		"rename      directory                new <- old\n" +
 		"attributes  file       0644 -> 0755  run.sh\n" +
 		"delete      file                9 B  z\n" +
-		"1 created, 1 attribute-only, 1 renamed, 1 deleted (1 more moved with a parent)\n"
+		"1 file created, 1 with new attributes, 1 renamed, 1 deleted\n"
 	if out != want {
 		t.Errorf("got\n%swant\n%s", out, want)
 	}

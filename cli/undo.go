@@ -189,7 +189,7 @@ func confirmUndo(
 	fmt.Fprint(a.prompt.Stderr, preview.arrivalAdvice())
 	writeWarning(a.prompt.Stderr, preview.Warning)
 	r.IfUnchangedSince = preview.Previous
-	question := fmt.Sprintf("Undo %s on every machine (%s)?", preview.revisions(), summarizeChanges(preview.Counts, 0))
+	question := fmt.Sprintf("Undo %s on every machine (%s)?", preview.revisions(), summarizeChanges(preview.Tally))
 	return r, preview.List, a.prompt.Confirm(ctx, question, errors.New("undo: nothing was changed"))
 }
 
@@ -223,7 +223,7 @@ func (r undoReport) print(w io.Writer) error {
 	}
 	writeChanges(w, r.List, limit)
 	what := r.revisions() + " by " + r.Node
-	summary := summarizeChanges(r.Counts, 0)
+	summary := summarizeChanges(r.Tally)
 	if r.Skipped > 0 {
 		summary += ", " + output.Count(r.Skipped) + " left alone"
 	}
@@ -334,6 +334,6 @@ func confirmRollback(ctx context.Context, a *app, svc api.Service, r api.Rollbac
 	if r.Rev.Kind == api.RevHead { // The head may move while the user reads.
 		r.Rev = api.Rev{Kind: api.RevNumber, Number: preview.Target, Text: api.FormatRevision(preview.Target)}
 	}
-	question := fmt.Sprintf("Roll back to revision %s on every machine (%s)?", api.FormatRevision(preview.Target), summarizeChanges(preview.Counts, 0))
+	question := fmt.Sprintf("Roll back to revision %s on every machine (%s)?", api.FormatRevision(preview.Target), summarizeChanges(preview.Tally))
 	return r, a.prompt.Confirm(ctx, question, errors.New("rollback: nothing was changed"))
 }

@@ -22,7 +22,7 @@ func TestQuestionsBeforeLargeChanges(t *testing.T) {
 		{"node rm laptop", "n", "would remove machine laptop"},
 		{"node rm laptop", "y", "Remove laptop?"},
 		{"node rm laptop --yes", "", ""},
-		{"undo docs", "n", "2 deleted"},
+		{"undo docs", "n", "2 files deleted"},
 		{"undo docs", "y", "Undo revision 7"},
 		{"undo docs --yes", "", ""},
 		{"folder destroy docs", "n", "backup"},
@@ -49,7 +49,8 @@ func TestQuestionsBeforeLargeChanges(t *testing.T) {
 			if r.Target.Rel == ".lockstepignore" {
 				return api.UndoResult{Undone: 7, Changes: 1, Warning: "secrets"}, nil
 			}
-			return api.UndoResult{Undone: 7, Changes: 2, Counts: map[string]uint64{"delete": 2}}, nil
+			deleted := map[string]uint64{"delete": 2}
+			return api.UndoResult{Undone: 7, Changes: 2, Counts: deleted, Tally: api.Tally{Files: 2, Actions: deleted}}, nil
 		})
 		api.OpNodeRemove.Handle(w.fake, func(_ context.Context, r api.NodeRemoveRequest) (api.NodeRemoveResult, error) {
 			done = !r.DryRun

@@ -52,6 +52,7 @@ type ConflictDetail struct {
 }
 
 // ConflictSide is one version in a conflict. Pass its Path and Revision to Cat to read it.
+// Time is when it was saved, and Node is where.
 type ConflictSide struct {
 	Path     string     `json:"path"`
 	PathB64  string     `json:"path_b64,omitempty"`

@@ -97,7 +97,7 @@ type RecentResult struct {
 	Notice string `json:"notice,omitempty"`
 }
 
-// ActionMixed is the action of a burst that is too large to examine.
+// ActionMixed is the action of a burst that has several, or is too large to examine.
 const ActionMixed = "mixed"
 
 // RecentChange is the last change of one file, or a burst: many changes of one kind that one machine made
@@ -108,9 +108,13 @@ type RecentChange struct {
 	// CurrentPath is where the file is now, if a directory above it has moved since.
 	CurrentPath    string `json:"current_path,omitempty"`
 	CurrentPathB64 string `json:"current_path_b64,omitempty"`
-	// Count and FirstRevision are set for a burst, whose last revision is Revision.
+	// Count and FirstRevision are set for a burst, whose last revision is Revision. Count is as Tally.Files.
 	Count         uint64 `json:"count,omitempty"`
 	FirstRevision uint64 `json:"first_revision,omitempty"`
+	// IsWholeRevision is true if the burst is all of one revision, so that undoing that takes back nothing else.
+	IsWholeRevision bool `json:"whole_revision,omitempty"`
+	// IsEstimate is true if the burst was too large to count.
+	IsEstimate bool `json:"estimate,omitempty"`
 }
 
 // Merge adds the changes in other folders. limit is that of the request.

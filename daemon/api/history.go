@@ -271,6 +271,9 @@ type LogCommit struct {
 	Target uint64 `json:"target,omitempty"`
 	// PrunedBefore counts the pruned revisions that immediately precede this one.
 	PrunedBefore uint64 `json:"pruned_before,omitempty"`
+	// Tally is the size of the commit, whose Changes counts a moved directory as one and includes other directories.
+	// A log has it only with LogRequest.Sample, and omits it once it has counted 200,000 paths.
+	Tally *Tally `json:"tally,omitempty"`
 	// Sample has the commit's first changes if LogRequest.Sample is set. It omits paths that only
 	// moved with their directory, and may end early after the rename of a large directory.
 	Sample []PathChange `json:"sample,omitempty"`
@@ -366,8 +369,10 @@ type RollbackResult struct {
 	Target   uint64 `json:"target"`
 	Previous uint64 `json:"previous"`
 	Revision uint64 `json:"revision"`
-	Changes  uint64 `json:"changes"`
-	DryRun   bool   `json:"dry_run"`
+	// Changes counts the paths that change, including directories and both ends of a move. Tally is for users.
+	Changes uint64 `json:"changes"`
+	Tally   Tally  `json:"tally"`
+	DryRun  bool   `json:"dry_run"`
 	// OnDisk is true if this node has applied Revision. A large rollback continues after the
 	// response.
 	OnDisk bool `json:"on_disk"`

@@ -103,8 +103,9 @@ type UndeleteResult struct {
 	// Previous is the former head. Revision is the last new revision, or 0 if there is none.
 	Previous uint64 `json:"previous"`
 	Revision uint64 `json:"revision"`
-	// Changes counts the recovered paths, including recreated parent directories.
+	// Changes counts the recovered paths, including recreated parent directories. Tally is for users.
 	Changes uint64 `json:"changes"`
+	Tally   Tally  `json:"tally"`
 	// Older counts the paths omitted because of when they were deleted, and Occupied those omitted
 	// because another file is in their place or in that of a parent.
 	Older    uint64 `json:"older"`

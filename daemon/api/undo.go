@@ -42,7 +42,9 @@ type UndoResult struct {
 	Changes uint64            `json:"changes"`
 	Counts  map[string]uint64 `json:"counts"`
 	Skipped uint64            `json:"skipped"`
-	DryRun  bool              `json:"dry_run"`
+	// Tally is the size of the undo, for users.
+	Tally  Tally `json:"tally"`
+	DryRun bool  `json:"dry_run"`
 	// OnDisk, Local, Notice, Warning and Suspended are as in RollbackResult.
 	OnDisk    bool        `json:"on_disk"`
 	Local     bool        `json:"local,omitempty"`

@@ -49,19 +49,26 @@ func (s *reader) show(ctx context.Context, r api.ShowRequest, emit func(api.Show
 	if err := finder.Err(); err != nil {
 		return err
 	}
-	if save != nil {
-		head.Changes = 1
-	}
-	if err := emit(api.ShowItem{Commit: &head}); err != nil {
-		return err
-	}
 	if save != nil { // As in the log, since the last step alone may only delete a backup.
 		old, saved, err := versionsOf(folder, save)
 		if err != nil {
 			return err
 		}
+		head.Changes = 1
+		head.Tally = tallyOfSave(old, saved)
+		if err := emit(api.ShowItem{Commit: &head}); err != nil {
+			return err
+		}
 		change := pathChange(v, f.ID, f.ID, old, saved, "")
 		return emit(api.ShowItem{Change: &change})
+	}
+	counter, err := revisions.CountRevision(folder, p, c.Revision)
+	if err != nil {
+		return err
+	}
+	head.Tally = new(counter.Tally())
+	if err := emit(api.ShowItem{Commit: &head}); err != nil {
+		return err
 	}
 	remaining := r.Limit
 	err = folder.Log(p, c.Revision, c.Revision, command.MaxChanges, func(before, after meta.Version) error {

@@ -145,7 +145,7 @@ func TestFindAndRecentInALargeImport(t *testing.T) {
 	fx := largeDirectory(t, maxRecentChanges+2000)
 	fx.Commit("del big/000001")
 	fx.wantFound(api.FindRequest{Query: "0", Limit: 2}, "big/000000, big/000002, more")
-	fx.wantRecent(api.RecentRequest{}, "delete big/000001, mixed / (12001)")
+	fx.wantRecent(api.RecentRequest{}, "delete big/000001, mixed / (12000)")
 }
 
 func TestRecentTellsARollbackFromAnEdit(t *testing.T) {

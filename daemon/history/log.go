@@ -95,6 +95,7 @@ type logQuery struct {
 	match     patterns
 	req       api.LogRequest
 	remaining int
+	budget    revisions.Budget
 	send      func(api.LogEntry) error
 	last      meta.Commit // caches the most recently read commit
 	// setAside has the results of findSetAside that have not been emitted, newest first.
@@ -187,18 +188,42 @@ func (l *logQuery) emitCommit(c meta.Commit, prunedBefore uint64) error {
 	return l.emit(c, func() (api.LogEntry, error) {
 		x := l.s.logCommit(l.v, c)
 		x.PrunedBefore = prunedBefore
-		var err error
 		if save == nil || isStep {
-			x.Sample, err = sampleChanges(l.v, l.f.ID, c.Revision, l.req.Sample)
-			return api.LogEntry{Commit: x}, err
+			return api.LogEntry{Commit: x}, l.sample(x, c)
 		}
 		x.Changes = 1
 		old, saved, err := versionsOf(l.folder, save)
 		if l.req.Sample > 0 {
+			x.Tally = tallyOfSave(old, saved)
 			x.Sample = []api.PathChange{pathChange(l.v, l.f.ID, l.f.ID, old, saved, "")}
 		}
 		return api.LogEntry{Commit: x}, err
 	})
+}
+
+// sample gives x the first changes of c and its size, if they are wanted.
+func (l *logQuery) sample(x *api.LogCommit, c meta.Commit) (err error) {
+	if l.req.Sample == 0 {
+		return nil
+	}
+	if x.Sample, err = sampleChanges(l.v, l.f.ID, c.Revision, l.req.Sample); err != nil {
+		return err
+	}
+	counter, err := l.budget.Count(l.folder, c)
+	if err != nil || counter == nil {
+		return err
+	}
+	if tally := counter.Tally(); tally.Files+tally.Directories > 0 { // Setting files aside changes none.
+		x.Tally = &tally
+	}
+	return nil
+}
+
+// tallyOfSave counts a save that took several revisions.
+func tallyOfSave(old, saved meta.Version) *api.Tally {
+	var counter revisions.Counter
+	counter.Add(old, saved)
+	return new(counter.Tally())
 }
 
 // versionsOf returns the file before and after a save.

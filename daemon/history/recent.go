@@ -1,7 +1,10 @@
 package history
 
 import (
+	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -56,9 +59,16 @@ type burstKey struct {
 type burst struct {
 	action         string
 	newest, oldest meta.Commit
-	count          uint64
-	dir            id.Path
-	listed         []api.RecentChange // its changes, unless it is summarized
+	// count is the number of its changes that are news, which decides how it is shown.
+	count  uint64
+	dir    id.Path
+	listed []api.RecentChange // its changes, unless it is summarized
+	// files has all that its commits have changed by its action, whether or not that is news. uncounted
+	// estimates how many more there are in commits that were too large to read.
+	files     map[entry.ID]bool
+	uncounted uint64
+	// whole is the size of the newest commit if no other burst has a part of that, and else nil.
+	whole *api.Tally
 }
 
 func (b *burst) continuesWith(c meta.Commit) bool {
@@ -82,6 +92,9 @@ type recentQuery struct {
 	open     map[burstKey]*burst // the oldest burst of each kind
 	growing  *burst              // the one that was last added to
 	examined uint64
+	budget   revisions.Budget
+	// owners has the burst of each entry that is news in the current commit.
+	owners map[entry.ID]*burst
 	// A file keeps its entry when it is renamed, and its path when it is replaced.
 	seenEntries map[entry.ID]bool
 	seenPaths   map[id.Path]bool
@@ -102,10 +115,10 @@ func (q *recentQuery) run(ctx context.Context) (res api.RecentResult, err error)
 		return res, err
 	}
 	for _, b := range q.bursts {
-		if b.isSummarized() {
-			res.Items = append(res.Items, q.summarize(b))
-		} else {
+		if !b.isSummarized() {
 			res.Items = append(res.Items, b.listed...)
+		} else if summary := q.summarize(b); summary.Count > 0 {
+			res.Items = append(res.Items, summary)
 		}
 	}
 	return res, q.tree.Err()
@@ -115,17 +128,26 @@ func (q *recentQuery) addCommit(c meta.Commit) error {
 	if c.Origin == command.OriginForget { // The files are still on every disk.
 		return nil
 	}
+	q.owners = map[entry.ID]*burst{}
 	if c.Changes > maxListed && q.examined+c.Changes > maxRecentChanges {
-		q.addUnexamined(c)
-		return nil
+		return q.addUnexamined(c)
 	}
 	q.examined += c.Changes
 	save := q.saves.Of(c.Revision)
 	if save == nil {
-		return q.folder.Log("", c.Revision, c.Revision, command.MaxChanges, func(before, after meta.Version) error {
+		err := q.folder.Log("", c.Revision, c.Revision, command.MaxChanges, func(before, after meta.Version) error {
 			q.addChange(c, before, after)
 			return nil
 		})
+		if err != nil {
+			return err
+		}
+		for e, b := range q.owners {
+			if c.Changes == 1 && b.files[e] { // Most commits are such saves of one file.
+				return nil
+			}
+		}
+		return q.countFiles(c, slices.Collect(maps.Values(q.owners)))
 	}
 	if q.saves.Last(save) != c.Revision {
 		return nil
@@ -139,8 +161,41 @@ func (q *recentQuery) addCommit(c meta.Commit) error {
 	return nil
 }
 
+// countFiles gives the files that c has changed to the bursts that have a part of c, which may be named repeatedly.
+// It includes the files that are not news, because the log and an undo count those too.
+func (q *recentQuery) countFiles(c meta.Commit, bursts []*burst) error {
+	byAction := map[string]*burst{}
+	for _, b := range bursts {
+		byAction[b.action] = b
+	}
+	if len(byAction) == 0 {
+		return nil
+	}
+	counter, err := q.budget.Count(q.folder, c)
+	if err != nil {
+		return err
+	}
+	if counter == nil {
+		bursts[0].uncounted += c.Changes
+		return nil
+	}
+	for x := range counter.Entries() {
+		b := cmp.Or(q.owners[x.ID], byAction[x.Action], byAction[api.ActionMixed])
+		if b == nil && x.Action != "delete" {
+			b = byAction[actionRecover]
+		}
+		if b != nil && !x.IsDirectory {
+			b.files[x.ID] = true
+		}
+	}
+	if b := bursts[0]; len(byAction) == 1 && b.newest.Revision == c.Revision {
+		b.whole = new(counter.Tally())
+	}
+	return nil
+}
+
 // addUnexamined counts the changes of c, as part of the large burst that follows it if there is one.
-func (q *recentQuery) addUnexamined(c meta.Commit) {
+func (q *recentQuery) addUnexamined(c meta.Commit) error {
 	b := q.growing
 	isSameImport := b.continuesWith(c) && b.count > maxListed && b.newest.Node == c.Node
 	if !isSameImport {
@@ -150,6 +205,7 @@ func (q *recentQuery) addUnexamined(c meta.Commit) {
 	b.dir = ""
 	b.oldest = c
 	b.count += c.Changes
+	return q.countFiles(c, []*burst{b})
 }
 
 // extend returns the burst to which a change of c belongs.
@@ -157,7 +213,7 @@ func (q *recentQuery) extend(c meta.Commit, action string) *burst {
 	key := burstKey{c.Node, action}
 	b := q.open[key]
 	if !b.continuesWith(c) {
-		b = &burst{action: action, newest: c}
+		b = &burst{action: action, newest: c, files: map[entry.ID]bool{}}
 		q.open[key] = b
 		q.bursts = append(q.bursts, b)
 	}
@@ -192,6 +248,10 @@ func (q *recentQuery) addChange(c meta.Commit, before, after meta.Version) {
 		action = actionRecover
 	}
 	b := q.extend(c, action)
+	q.owners[subject.ID] = b
+	if subject.Entry.Kind != entry.Dir {
+		b.files[subject.ID] = true
+	}
 	if b.count == 0 {
 		b.dir = path.Dir()
 	}
@@ -269,8 +329,16 @@ func (q *recentQuery) summarize(b *burst) api.RecentChange {
 	dir := meta.Version{Path: b.dir, Revision: b.newest.Revision, Entry: entry.Entry{Kind: entry.Dir}}
 	change := api.RecentChange{
 		Folder: q.name, LogVersion: *q.reader.logVersion(q.view, b.newest, dir, dir),
-		Count: b.count, FirstRevision: revisions.PublicNumber(q.folder, b.oldest.Revision),
+		FirstRevision: revisions.PublicNumber(q.folder, b.oldest.Revision),
+		Count:         uint64(len(b.files)) + b.uncounted, IsEstimate: b.uncounted > 0,
 	}
 	change.Action = b.action
+	if b.whole != nil && b.oldest.Revision == b.newest.Revision {
+		if b.whole.Files > change.Count {
+			change.Action = api.ActionMixed
+		}
+		change.Count = b.whole.Files
+		change.IsWholeRevision = true
+	}
 	return change
 }

@@ -108,6 +108,10 @@ func (s *Service) rollback(
 		if err := suspendShares(true); err != nil {
 			return res, err
 		}
+		changes = includedBy(engine, changes)
+		if res.Tally, err = tallyRollback(folderView, changes, target.Revision, head.Revision); err != nil {
+			return res, err
+		}
 		err := s.rollBackLocally(ctx, engine, f, changes, &res)
 		return res, err
 	}
@@ -117,6 +121,11 @@ func (s *Service) rollback(
 	// No machine could sync a head whose content is lost.
 	if err := s.checker.CheckRestorable(ctx, v, f, source, target.Revision, head.Revision); err != nil {
 		return res, err
+	}
+	if r.DryRun || s.delegate != nil {
+		if res.Tally, err = tallyRollback(folderView, changes, target.Revision, head.Revision); err != nil {
+			return res, err
+		}
 	}
 	if r.DryRun {
 		err := previewRollback(ctx, changes, &res, emit)
@@ -148,14 +157,17 @@ func (s *Service) rollback(
 	after := s.views.Committed()
 	defer after.Close()
 	// Count paths, as the dry run does, rather than entries.
+	var counter revisions.Counter
 	err = after.In(f.ID).Compare("", commit.Revision-1, commit.Revision, func(was, now meta.Version) error {
 		res.Changes++
+		counter.Add(was, now)
 		warnIfRulesChange(&res.Warning, was.Path, was.Entry, now.Entry)
 		return nil
 	})
 	if err != nil {
 		return res, err
 	}
+	res.Tally = counter.Tally()
 	// A change that was committed after planning has been rolled back too, which the user may not expect.
 	unplanned, err := revisions.LastChange(after.In(f.ID), p, head.Revision, commit.Revision-1)
 	if unplanned.Revision != 0 {
@@ -194,15 +206,25 @@ func listOf(edits []folder.Edit) editList {
 	}
 }
 
+// includedBy leaves out the edits of paths that this node does not sync.
+func includedBy(e *folder.Engine, edits editList) editList {
+	return func(fn func(folder.Edit) error) error {
+		return edits(func(x folder.Edit) error {
+			if !e.Editor().Includes(x) {
+				return nil
+			}
+			return fn(x)
+		})
+	}
+}
+
 func (s *Service) rollBackLocally(
 	ctx context.Context, e *folder.Engine, f meta.Folder, changes editList, res *api.RollbackResult,
 ) error {
 	var edits []folder.Edit
 	err := changes(func(x folder.Edit) error {
-		if e.Editor().Includes(x) {
-			edits = append(edits, x)
-			warnIfRulesChange(&res.Warning, x.Path, x.Old, x.New)
-		}
+		edits = append(edits, x)
+		warnIfRulesChange(&res.Warning, x.Path, x.Old, x.New)
 		return ctx.Err()
 	})
 	if err != nil {

@@ -124,6 +124,10 @@ func (s *Service) Undelete(
 		}
 		edits := slices.DeleteFunc(plan.edits, func(x folder.Edit) bool { return !e.Editor().Includes(x) })
 		plan.res.Changes = uint64(len(edits))
+		plan.res.Tally = api.Tally{}
+		for _, x := range edits {
+			plan.res.Tally.Add("create", x.New.Kind == entry.Dir)
+		}
 		if len(edits) > 0 {
 			plan.res.Local = true
 			plan.res.OnDisk = true
@@ -361,6 +365,7 @@ func (u *undeletePlan) create(p id.Path, e entry.Entry, at id.Revision) error {
 		return err
 	}
 	u.res.Changes++
+	u.res.Tally.Add("create", e.Kind == entry.Dir)
 	if u.needsEdits {
 		u.edits = append(u.edits, folder.Edit{Path: p, New: e})
 	}

@@ -111,6 +111,7 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	}
 	list := plan.describe()
 	res.Warning = plan.warning()
+	res.Tally = plan.tally()
 	if err := plan.tree.Err(); err != nil {
 		return res, nil, err
 	}

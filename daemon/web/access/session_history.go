@@ -142,7 +142,7 @@ func (o historyOperations) undoOwn(
 	}
 	return api.UndoResult{
 		Folder: a.folder, Node: a.share.Name, Undone: result.Undone, Revision: result.Revision, DryRun: result.DryRun,
-		Changes: result.Changes, Counts: result.Counts, Skipped: result.Skipped, OnDisk: result.OnDisk,
+		Changes: result.Changes, Counts: result.Counts, Tally: result.Tally, Skipped: result.Skipped, OnDisk: result.OnDisk,
 	}, nil
 }
 

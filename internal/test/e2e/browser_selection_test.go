@@ -44,7 +44,7 @@ func TestBrowserSelection(t *testing.T) {
 	u.click("Deleted", "Select old", "Select old/todo.txt", "Select plan.md")
 	u.audit("deleted-selected")
 	u.click("Recover selected", "Recover")
-	u.see("Recovered 2 files and 1 folder")
+	u.see("Recovered 2 files")
 	u.see("No deleted files")
 	u.expect("old/todo.txt", "pack")
 	u.expect("plan.md", "first")

@@ -64,7 +64,7 @@ func TestBrowserUndoSaysWhatItDeletes(t *testing.T) {
 	for i := range 7 {
 		writeFile(t, u.desktop, fmt.Sprintf("trip/%d.raw", i), []byte(fmt.Sprint(i)))
 	}
-	for i := range 3 { // The Home page does not count these.
+	for i := range 3 { // These are no news, but they count.
 		writeFile(t, u.desktop, fmt.Sprintf("trip/.previews/%d.small", i), []byte(fmt.Sprint("small ", i)))
 	}
 	imported := u.save(u.desktop, "trip/7.raw", "7")
@@ -72,17 +72,17 @@ func TestBrowserUndoSaysWhatItDeletes(t *testing.T) {
 		lockstep(t, u.ctx, u.desktop, 0, "rollback", "--yes", fmt.Sprintf("%s@%d", folderName, to))
 	}
 	rollBack(before)
-	u.click("Home", "Undo the change to 8 files")
-	u.see("Undo the change to 11 files and 2 folders?")
+	u.click("Home", "Undo the change to 11 files")
+	u.see("Undo the change to 11 files?")
 	u.click("Undo this change")
-	u.see("Undid the change to 11 files and 2 folders")
+	u.see("Undid the change to 11 files")
 	u.expect("trip/7.raw", "7")
 	u.click("Dismiss")
 	u.see("Recovered by")
 
-	u.click("Undo the change to 8 files")
+	u.click("Undo the change to 11 files")
 	u.seeDeletion("Delete 11 files")
-	u.see("deletes 11 files and 2 folders")
+	u.see("deletes 11 files")
 	u.audit("undo-deletes")
 	u.click("Delete 11 files")
 	u.see("Deleted by")

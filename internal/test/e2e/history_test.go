@@ -49,11 +49,11 @@ func TestHistoryCommands(t *testing.T) {
 		t.Errorf("log of the old path %+v", log)
 	}
 	show := lockstep(t, ctx, a, 0, "show", fmt.Sprintf("%s@%d", folderName, head)).Stdout
-	if !strings.Contains(show, "by        b (edit)\n") || !strings.Contains(show, "delete  file   9 B  moved/gone.txt\n1 deleted\n") {
+	if !strings.Contains(show, "by        b (edit)\n") || !strings.Contains(show, "delete  file   9 B  moved/gone.txt\n1 file deleted\n") {
 		t.Errorf("show\n%s", show)
 	}
 	if out := lockstep(t, ctx, a, 0, "diff", folderName+"@v1").Stdout; !strings.Contains(out, "moved <- dir\n") ||
-		!strings.Contains(out, fmt.Sprintf("%[1]s@%[2]d to %[1]s@%[3]d: 1 modified, 1 renamed, 1 deleted (3 more moved with a parent)\n", folderName, tag.Revision, head)) {
+		!strings.Contains(out, fmt.Sprintf("%[1]s@%[2]d to %[1]s@%[3]d: 1 file modified, 2 renamed, 1 deleted\n", folderName, tag.Revision, head)) {
 		t.Errorf("diff\n%s", out)
 	}
 	if out := lockstep(t, ctx, b, 0, "diff", treePath(b, "notes.txt")+"@v1", "@head").Stdout; !strings.HasSuffix(out, "--- a/notes.txt\n+++ b/notes.txt\n@@ -1,2 +1,2 @@\n one\n-two\n+2\n") {

@@ -52,7 +52,7 @@ async function plan(operation, requestFor, paths, signal) {
   const steps = [];
   /** @type {Map<string, Api.RollbackChange>} */
   const listed = new Map();
-  const total = { changes: 0, counts: { delete: 0 } };
+  const total = { changes: 0, tally: { files: 0, directories: 0, actions: { delete: 0 } } };
   const problems = [];
   for (const path of paths.toSorted()) {
     // A list that is cut short cannot show that it covers a path, which would then be counted twice.
@@ -64,10 +64,13 @@ async function plan(operation, requestFor, paths, signal) {
       if (items.length === 0) problems.push(`${display(path)}: ${whyUnchanged(result)}`);
       if (added.length > 0 && result.changes > 0) {
         const warning = "warning" in result ? result.warning : "";
-        const deletes = ("counts" in result && result.counts?.delete) || 0;
+        const repeatedFiles = repeated.filter((change) => change.kind !== "directory");
+        const repeatedDeletions = repeatedFiles.filter((change) => change.action === "delete");
         steps.push({ path, previous: result.previous, warning, isCutShort: Boolean(more) });
         total.changes += result.changes - repeated.length;
-        total.counts.delete += deletes - repeated.filter((change) => change.action === "delete").length;
+        total.tally.files += result.tally.files - repeatedFiles.length;
+        total.tally.directories += result.tally.directories - (repeated.length - repeatedFiles.length);
+        total.tally.actions.delete += (result.tally.actions?.delete ?? 0) - repeatedDeletions.length;
       }
       for (const change of added) listed.set(pathOf(change), change);
     } catch (error) {
@@ -88,7 +91,8 @@ function describe({ steps, result, items, problems }) {
     ${
       shown.length > 0 &&
       html`<ul class="changes scroll" tabindex="0" aria-label="Changes">
-        ${shown.map(plannedChange)} ${hidden > 0 && html`<li class="muted">and ${number(hidden)} more</li>`}
+        ${shown.map(plannedChange)}
+        ${hidden > 0 && html`<li class="muted">Only the first ${number(shown.length)} are shown.</li>`}
       </ul>`
     }
     ${problems.length > 0 && html`<${Notice}>${count(problems.length, "item")} will be left alone. ${problems.slice(0, 3).join("; ")}<//>`}`;

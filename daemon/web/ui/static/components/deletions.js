@@ -1,31 +1,16 @@
 // What the confirmation of an undo or a rollback says if its plan deletes files.
 import { count } from "../lib/format.js";
-import { changedBy } from "../lib/plan.js";
 import { html } from "../lib/view.js";
 
 /** @typedef {import("../lib/plan.js").Plan} Plan */
 
-/** @param {{kind: string}} change */
-const isDirectory = (change) => change.kind === "directory";
-
 /**
- * listedDeletions returns the deletions of a plan, or null if its list lacks some of them.
+ * deleted names the files that a plan deletes, such as "301 files". It returns "" if there are none.
  * @param {Plan} plan
  */
-function listedDeletions({ result, items }) {
-  const listed = items.filter((change) => change.action === "delete");
-  return listed.length < (result.counts?.delete ?? 0) ? null : listed;
-}
-
-/**
- * deleted names what a plan deletes, such as "301 files". It returns "" if that is nothing, or only empty directories.
- * @param {Plan} plan
- */
-function deleted(plan) {
-  const listed = listedDeletions(plan);
-  if (!listed) return count(plan.result.counts?.delete ?? 0, "item"); // Those that are not listed may be directories.
-  const files = listed.filter((change) => !isDirectory(change));
-  return files.length > 0 ? count(files.length, "file") : "";
+function deleted({ result }) {
+  const files = result.tally.actions?.delete;
+  return files ? count(files, "file") : "";
 }
 
 /**
@@ -36,7 +21,7 @@ function deleted(plan) {
 export function wordsFor(plan, verb, usual) {
   const files = plan && deleted(plan);
   if (!files) return usual;
-  const onlyDeletes = plan.result.changes === plan.result.counts?.delete;
+  const onlyDeletes = plan.result.tally.files === plan.result.tally.actions?.delete;
   const submit = onlyDeletes ? `Delete ${files}` : `${verb} and delete ${files}`;
   return { title: `${submit}?`, submit, danger: true };
 }
@@ -46,7 +31,7 @@ export function wordsFor(plan, verb, usual) {
  * @param {{plan: Plan, cause: string}} props
  */
 export function Deletions({ plan, cause }) {
-  if (!deleted(plan)) return null;
-  const what = changedBy(plan, "delete");
+  const what = deleted(plan);
+  if (!what) return null;
   return html`<p>${cause} deletes ${what}. Deleted files stay in history, where you can recover them.</p>`;
 }

@@ -32,17 +32,17 @@ const verbs = {
 export function Recent() {
   const recent = useLoad((signal) => call("recent", { limit: LIMIT }, signal), "", useChange());
   useEffect(() => withdrawOlderUndo(recent.data?.items ?? []), [recent.data]);
-  /** @param {Api.RecentChange} change @param {Api.RecentResult} result */
-  function row(change, result) {
+  /** @param {Api.RecentChange} change */
+  function row(change) {
     const key = [change.folder, change.revision, change.action, change.path].join("/");
     if (!change.count) return html`<${Change} key=${key} change=${change} />`;
-    return html`<${Burst} key=${key} change=${change} canUndo=${isWholeRevision(change, result)} />`;
+    return html`<${Burst} key=${key} change=${change} />`;
   }
   /** @param {Api.RecentResult} result */
   function list(result) {
     if (result.items.length > 0)
       return html`<ul aria-label="Recent changes">
-        ${result.items.map((change) => row(change, result))}
+        ${result.items.map(row)}
       </ul>`;
     return html`<${Empty} icon="clock" title="No recent changes">Files appear here when they are added or edited.<//>`;
   }
@@ -74,29 +74,15 @@ function Change({ change }) {
   <//>`;
 }
 
-/**
- * isWholeRevision reports whether a burst is one revision that no other row has a part of. Otherwise Undo beside
- * "6 files deleted" would also take back the edits that were saved with them.
- * @param {Api.RecentChange} burst @param {Api.RecentResult} result
- */
-function isWholeRevision(burst, { items, more }) {
-  /** @param {Api.RecentChange} other */
-  function overlaps({ folder, revision, first_revision = revision }) {
-    if (folder !== burst.folder) return false;
-    return !isLater(first_revision, burst.revision) && !isLater(burst.revision, revision);
-  }
-  const mayBeCutShort = more && burst === items.at(-1);
-  return burst.first_revision === burst.revision && !mayBeCutShort && items.filter(overlaps).length === 1;
-}
-
-/** @param {{change: Api.RecentChange, canUndo: boolean}} props */
-function Burst({ change, canUndo }) {
+/** @param {{change: Api.RecentChange}} props */
+function Burst({ change }) {
   const { folder, action } = change;
   const path = pathOf(change);
   const isDeleted = action === "delete";
-  const title = count(change.count ?? 0, ["rename", "mixed"].includes(action) ? "item" : "file");
+  const title = `${change.estimate ? "About " : ""}${count(change.count ?? 0, "file")}`;
   function remedy() {
-    if (canUndo) return html`<${Undo} change=${change} path="" subject=${title} />`;
+    // Otherwise Undo beside "6 files deleted" would also take back the edits that were saved with them.
+    if (change.whole_revision) return html`<${Undo} change=${change} path="" subject=${title} />`;
     const canRecover = isDeleted && canRestore(folder) && (change.count ?? 0) <= MAX_RECOVERED;
     if (!canRecover) return html`<a class="button quiet" href=${folderURL(folder, "timeline")}>Details</a>`;
     return html`<${Button} class="quiet" aria-label="Undo the deletion of ${title}" action=${() => askToRecover(change)}
@@ -141,8 +127,6 @@ function Undo({ change, path, subject }) {
   const { folder, revision } = change;
   if (!canRestore(folder)) return null;
   const name = `the change to ${subject}`;
-  // A burst counts only the files that are news, but the undo takes back its whole revision.
-  const naming = change.count ? { counted: true } : { name };
-  const ask = () => openDialog(UndoDialog, { folder, path, rev: revision, ...naming });
+  const ask = () => openDialog(UndoDialog, { folder, path, rev: revision, name, files: change.count });
   return html`<${Button} class="quiet" aria-label="Undo ${name}" action=${ask}>Undo<//>`;
 }

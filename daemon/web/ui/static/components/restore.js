@@ -3,7 +3,7 @@ import { call } from "../lib/api.js";
 import { count, number, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { baseName, display, pathOf, revision, target } from "../lib/path.js";
-import { changedBy } from "../lib/plan.js";
+import { areBack, changedBy } from "../lib/plan.js";
 import { admin, everywhere, refresh, titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
@@ -11,22 +11,26 @@ import { ActionBadge, Loaded, Notice, Sentence, Warning } from "./basic.js";
 import { Deletions, wordsFor } from "./deletions.js";
 
 /** @type {Record<string, string>} */
-const plannedActions = { create: "Restore", modify: "Revert", attributes: "Attributes", delete: "Delete" };
+const plannedActions = {
+  create: "Restore",
+  modify: "Revert",
+  rename: "Move",
+  attributes: "Attributes",
+  delete: "Delete",
+};
 
 /** @param {Api.ChangesWithRollbackResult} props */
 function Preview({ result, items }) {
   const shown = items.slice(0, 200);
   return html`<div class="inline">
-      ${Object.entries(result.counts ?? {})
-        .filter(([, n]) => n > 0)
-        .map(
-          ([action]) =>
-            html`<span class="badge neutral">${plannedActions[action]}: ${changedBy({ result, items }, action)}</span>`,
-        )}
+      ${Object.entries(result.tally.actions ?? {}).map(
+        ([action, files]) =>
+          html`<span class="badge neutral">${plannedActions[action]}: ${count(files, "file")}</span>`,
+      )}
     </div>
     <ul class="changes scroll" tabindex="0" aria-label="Changes">
       ${shown.map((change) => html`<li><${ActionBadge} action=${change.action} names=${plannedActions} /><span>${display(pathOf(change))}</span></li>`)}
-      ${result.changes > shown.length && html`<li class="muted">and ${number(result.changes - shown.length)} more</li>`}
+      ${result.changes > shown.length && html`<li class="muted">Only the first ${number(shown.length)} are shown.</li>`}
     </ul>`;
 }
 
@@ -142,5 +146,5 @@ export async function recoverSince(folder, since) {
   if (result.changes === 0 && result.occupied > 0)
     throw new Error("other files are in their places; rename those first");
   if (result.changes === 0 && result.skipped) throw new Error(result.notice);
-  report("The files are back", folder, "", result);
+  report(areBack(result.tally.files), folder, "", result);
 }

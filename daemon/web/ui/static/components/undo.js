@@ -3,7 +3,7 @@ import { call } from "../lib/api.js";
 import { count, number, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { display, pathOf, revision, target } from "../lib/path.js";
-import { changedBy } from "../lib/plan.js";
+import { sizeOf } from "../lib/plan.js";
 import { admin, everywhere, refresh } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
@@ -55,26 +55,29 @@ export function firstShown(items, limit) {
   return items.toSorted((a, b) => rank(a) - rank(b)).slice(0, limit);
 }
 
-/** @param {Api.UndoResult} result @param {Api.RollbackChange[]} items */
-function summary(result, items) {
-  const { changes, skipped } = result;
-  if (changes > 0) return `This changes ${changedBy({ result, items })} ${everywhere()}. Later changes are kept.`;
+/** @param {Api.UndoResult} result @param {Api.RollbackChange[]} items @param {number} [files] in the revision */
+function summary(result, items, files = 0) {
+  const { changes, skipped, tally } = result;
+  const untouched = files - tally.files;
+  const rest = untouched > 0 ? ` It leaves the other ${number(untouched)} alone.` : "";
+  if (changes > 0) return `This changes ${sizeOf(tally)} ${everywhere()}.${rest} Later changes are kept.`;
   if (!skipped) return "This revision has already been undone.";
   const isOvertaken = items.some((item) => item.why === "changed");
   if (isOvertaken) return "This is no longer the latest change. Undo the later change first.";
   return "No part of this revision can be undone.";
 }
 
-/** @param {Api.ChangesWithUndoResult} plan */
-function describe({ result, items }) {
+/** @param {Api.ChangesWithUndoResult} plan @param {number} [files] in the revision */
+function describe({ result, items }, files) {
   const shown = firstShown(items, MAX_SHOWN);
   const hidden = result.changes + result.skipped - shown.length;
-  return html`<p>${summary(result, items)}</p>
+  return html`<p>${summary(result, items, files)}</p>
     <${Warning} text=${result.warning} />
     ${
       shown.length > 0 &&
       html`<ul class="changes scroll" tabindex="0" aria-label="Changes">
-        ${shown.map(plannedChange)} ${hidden > 0 && html`<li class="muted">and ${number(hidden)} more</li>`}
+        ${shown.map(plannedChange)}
+        ${hidden > 0 && html`<li class="muted">Only the first ${number(shown.length)} are shown.</li>`}
       </ul>`
     }`;
 }
@@ -104,31 +107,28 @@ function report(folder, result, name) {
 
 /**
  * UndoDialog previews and then takes back the revision rev of a folder, within path. name replaces its number.
- * With counted, the number of files that the undo changes does that instead.
- * @param {{folder: string, rev: number, path?: string, name?: string, counted?: boolean}} props
+ * files is the size of the revision, if the user has just been told that.
+ * @param {{folder: string, rev: number, path?: string, name?: string, files?: number}} props
  */
-export function UndoDialog({ folder, rev, path, name, counted }) {
-  /** @param {Api.ChangesWithUndoResult} [plan] */
-  function nameFor(plan) {
-    if (!counted) return name;
-    return plan?.result.changes ? `the change to ${changedBy(plan)}` : "this change";
-  }
+export function UndoDialog({ folder, rev, path, name, files }) {
   const request = { target: target(folder, path), rev: revision(rev) };
   const preview = useLoad((signal) => call("undo", { ...request, dry_run: true }, signal));
   async function commit() {
     try {
       const done = await call("undo", request);
-      report(folder, done.result, nameFor(done));
+      report(folder, done.result, name);
     } catch (error) {
       preview.reload();
       throw error;
     }
   }
-  const title = `Undo ${nameFor(preview.data) ?? revisionName(rev)}?`;
+  /** @param {Api.ChangesWithUndoResult} plan */
+  const content = (plan) => describe(plan, files);
+  const title = `Undo ${name ?? revisionName(rev)}?`;
   const words = wordsFor(preview.data, "Undo", { title, submit: "Undo this change" });
-  const cause = `Undoing ${nameFor() ?? revisionName(rev)}`;
+  const cause = `Undoing ${name ?? revisionName(rev)}`;
   return html`<${Dialog} ...${words} action=${commit} disabled=${!preview.data?.result.changes}>
     ${preview.data && html`<${Deletions} plan=${preview.data} cause=${cause} />`}
-    <${Loaded} from=${preview}>${describe}<//>
+    <${Loaded} from=${preview}>${content}<//>
   <//>`;
 }

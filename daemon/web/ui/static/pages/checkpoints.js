@@ -10,6 +10,7 @@ import { bytes, capitalize, count, dateTime, number } from "../lib/format.js";
 import { useDebounced, useLoad, usePages } from "../lib/hooks.js";
 import { useListing } from "../lib/listing.js";
 import { baseName, display, pathOf, revision, target } from "../lib/path.js";
+import { sizeOf } from "../lib/plan.js";
 import { checkpointURL } from "../lib/router.js";
 import { proposedDirectory, titleOf } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
@@ -169,13 +170,15 @@ function Listing({ folder, path, versionOf, urlOf, restore }) {
 
 /** @param {{target: Api.Target, shown: number, urlOf: (rev: number) => string}} props */
 function Revisions({ target, shown, urlOf }) {
-  const pages = usePages((before, signal) => loadLog("commit", { target }, before, signal), target);
+  const pages = usePages((before, signal) => loadLog("commit", { target, sample: 1 }, before, signal), target);
   /** @param {Api.LogCommit} commit */
   const row = (commit) =>
     html`<tr key=${commit.revision}>
       <td>
         <a href=${urlOf(commit.revision)} onClick=${() => scrollTo(0, 0)}>Revision ${commit.revision}</a>
-        <p class="muted">${dateTime(commit.time)} · ${commit.by ?? commit.node} · ${count(commit.changes, "change")}</p>
+        <p class="muted">
+          ${dateTime(commit.time)} · ${commit.by ?? commit.node} ${commit.tally && ` · ${sizeOf(commit.tally)}`}
+        </p>
       </td>
       <td class="numeric">${commit.revision === shown && html`<${Badge} tone="info" label="Shown" />`}</td>
     </tr>`;

@@ -4,9 +4,10 @@ import { loadLog, TimePicker } from "../components/history.js";
 import { RollbackDialog } from "../components/restore.js";
 import { UndoDialog } from "../components/undo.js";
 import { call } from "../lib/api.js";
-import { byWhom, clock, count, dateTime, day, number, revisionName, revisionTitle } from "../lib/format.js";
+import { byWhom, clock, dateTime, day, number, revisionName, revisionTitle } from "../lib/format.js";
 import { useLoad, usePages } from "../lib/hooks.js";
 import { display, pathOf, revision, target } from "../lib/path.js";
+import { sizeOf } from "../lib/plan.js";
 import { folderURL, navigate } from "../lib/router.js";
 import { admin, canRestore, useChange } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
@@ -83,6 +84,7 @@ function Commit({ folder, head, commit, tags }) {
   const origin = originOf(commit);
   const undoLabel = rev === head ? `Undo the latest change, ${revisionName(rev)}` : `Undo ${revisionName(rev)}`;
   const hasSuccessor = commit.queued ? rev !== head : rev < head; // The numbers of queued saves have no order.
+  const showAll = commit.tally ? `Show the changes to ${sizeOf(commit.tally)}` : "Show all changes";
   const rollBack = () => openDialog(RollbackDialog, { folder, to: rev });
   return html`<li>
     <time class="muted" datetime=${commit.time}>${clock(commit.time)}</time>
@@ -107,7 +109,7 @@ function Commit({ folder, head, commit, tags }) {
         sample.length === SAMPLE_SIZE &&
         commit.changes > SAMPLE_SIZE &&
         html`<button class="link" aria-expanded=${expanded} onClick=${() => setExpanded(!expanded)}>
-          ${expanded ? "Show fewer" : `Show ${count(commit.changes, "change")}`}
+          ${expanded ? "Show fewer" : showAll}
         </button>`
       }
     </div>

@@ -1,0 +1,54 @@
+package rewind
+
+import (
+	"maps"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/meta/command"
+)
+
+func TestOneChangeHasOneCount(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	fx.Commit("put d/a 1", "put d/sub/b 2", "put d/c 3", "put notes 4", "put renamed 5")
+	fx.Commit("mv d e", "put e/c 6", "put new/x 7", "put new/deep/y 8", "del notes", "mv renamed other")
+	check := func(what string, got api.Tally, created, deleted uint64) {
+		t.Helper()
+		want := map[string]uint64{"rename": 4, "create": created, "delete": deleted}
+		if got.Files != 7 || !maps.Equal(got.Actions, want) {
+			t.Errorf("%s counts %+v, want 7 files: %v", what, got, want)
+		}
+	}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ignore := func(api.RollbackChange) error { return nil }
+
+	rollback, err := fx.Rollback(t.Context(), api.RollbackRequest{Target: docs(""), Rev: number(1), DryRun: true}, ignore)
+	must(err)
+	check("the preview of the rollback", rollback.Tally, 1, 2)
+	undo, err := fx.Undo(t.Context(), api.UndoRequest{Target: docs(""), Rev: new(number(2)), DryRun: true}, ignore)
+	must(err)
+	check("the preview of the undo", undo.Tally, 1, 2)
+
+	v := fx.Machine.View()
+	defer v.Close()
+	first, _, err := v.In(fx.Folder).Commit(1)
+	must(err)
+	fx.Do(command.RollbackCmd{Folder: fx.Folder, Target: 1, TargetHash: first.Hash.Prefix()})
+	must(fx.reading.Show(t.Context(), api.ShowRequest{Target: docs(""), Rev: number(3)}, func(it api.ShowItem) error {
+		if it.Commit != nil {
+			check("show", *it.Commit.Tally, 1, 2)
+		}
+		return nil
+	}))
+	_, err = fx.reading.Log(t.Context(), api.LogRequest{Target: docs(""), Sample: 1, Limit: 1}, func(e api.LogEntry) error {
+		check("the log", *e.Commit.Tally, 1, 2)
+		return nil
+	})
+	must(err)
+}
