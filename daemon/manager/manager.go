@@ -303,6 +303,9 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable b
 	if err := checkMarker(engine.Root(), f); errors.Is(err, errMarked) {
 		return unreadable, nil // the marker now belongs to another folder
 	}
+	if mappings.InUse(m.home, engine.Root()) != nil {
+		return unreadable, nil // another daemon needs the marker
+	}
 	if err := fileops.Remove(folder.MarkerPath(engine.Root())); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return unreadable, fmt.Errorf("remove folder marker: %w", err)
 	}

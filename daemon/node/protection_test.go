@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
@@ -239,6 +240,13 @@ func TestDirectoryIsSyncedByOneDaemon(t *testing.T) {
 	a.save("third")
 	b.start()
 	b.awaitProblem(reason.RootInUse.Code())
+
+	t.Log("the advice leaves the other daemon alone")
+	_, err = api.OpFolderRemove.Call(b.ctx, b.client, api.FolderRemoveRequest{Name: "docs"})
+	a.must(err)
+	_, err = os.Lstat(folder.MarkerPath(a.root))
+	a.must(err)
+	a.save("fourth")
 }
 
 func TestResumedPersonIsToldThatNobodyServesTheirDevices(t *testing.T) {
