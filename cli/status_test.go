@@ -66,7 +66,7 @@ func TestStatusListsUnsyncedChanges(t *testing.T) {
 		}
 	}
 	w.run(t, 5, "status", "--check")
-	if got := w.err.String(); !strings.Contains(got, "in: 1 local change is not committed") || !strings.Contains(got, "held: 60 deletions are held") {
+	if got := w.err.String(); !strings.Contains(got, "in: 1 local change is not committed") || !strings.Contains(got, "held: 60 deletions need approval") {
 		t.Errorf("stderr: %s", got)
 	}
 }
