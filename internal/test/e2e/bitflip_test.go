@@ -33,6 +33,9 @@ func (r expectedVersions) check(ctx context.Context, n *harness.Node) error {
 	for path, want := range r {
 		i, target := len(want), api.Target{Folder: folderName, Rel: api.RawPath(path)}
 		_, err := api.OpLog.Call(ctx, n.Client(), api.LogRequest{Target: target}, func(e api.LogEntry) error {
+			if e.Version.Action == "set-aside" { // A repair keeps the corrupt file.
+				return nil
+			}
 			if i--; i < 0 {
 				return fmt.Errorf("%s has more than %d versions", path, len(want))
 			}

@@ -267,11 +267,14 @@ func (p *diskPair) commit() {
 }
 
 func (p *diskPair) revert() {
-	p.checkSilent(func() {
-		lockstep(p.t, p.ctx, p.b, 0, "folder", "set", folderName, "mode=receive")
-		p.sh(p.b, "echo mistake >ancient; rm program")
-		lockstep(p.t, p.ctx, p.b, 0, "folder", "revert", folderName)
-	})
+	before := p.head()
+	lockstep(p.t, p.ctx, p.b, 0, "folder", "set", folderName, "mode=receive")
+	p.sh(p.b, "echo mistake >ancient; rm program")
+	lockstep(p.t, p.ctx, p.b, 0, "folder", "revert", folderName)
+	after := p.sync()
+	if got := published(p.t, p.ctx, p.a, before); after != before+1 || len(got) > 0 {
+		p.t.Fatalf("the revert made %d revisions, and published %+v", after-before, got)
+	}
 	p.sh(p.b, "grep mistake .lockstep/reverted/*/ancient")
 	lockstep(p.t, p.ctx, p.b, 0, "folder", "set", folderName, "mode=both")
 }

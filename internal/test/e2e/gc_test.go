@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -52,7 +53,7 @@ func TestKillDuringGC(t *testing.T) {
 			}
 			return err
 		}))
-		lockstep(t, ctx, n, 0, "folder", "revert", folderName)
+		must(t, os.Remove(treePath(n, "junk"))) // `folder revert` would add it to history.
 		lockstep(t, ctx, n, 0, "folder", "set", folderName, "mode=both")
 		lockstep(t, ctx, n, 0, "wait")
 

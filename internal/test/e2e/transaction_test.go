@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -103,6 +104,13 @@ func TestTransactionCommits(t *testing.T) {
 	}
 }
 
+// published returns the revisions after the given one that did more than set content aside, newest first.
+func published(t *testing.T, ctx context.Context, n *harness.Node, after uint64) []api.LogCommit {
+	t.Helper()
+	log := decode[[]api.LogCommit](t, lockstep(t, ctx, n, 0, "log", folderName, "--json", "-n", "100000").Stdout)
+	return slices.DeleteFunc(log, func(c api.LogCommit) bool { return c.Revision <= after || c.Origin == "set-aside" })
+}
+
 func TestTransactionCommandFails(t *testing.T) {
 	ctx, c, a, b := transactionCluster(t)
 	head := waitIdle(t, ctx, c).HeadRevision
@@ -117,8 +125,12 @@ func TestTransactionCommandFails(t *testing.T) {
 		waitText(t, ctx, filepath.Join(res.DiscardedDir, p), content)
 	}
 	lockstep(t, ctx, b, 0, "wait")
-	if got := waitIdle(t, ctx, c).HeadRevision; got != head {
-		t.Errorf("the head moved from revision %d to %d", head, got)
+	waitIdle(t, ctx, c)
+	if got := published(t, ctx, b, head); len(got) > 0 {
+		t.Errorf("the failed transaction has published %+v", got)
+	}
+	if out := lockstep(t, ctx, a, 0, "log", folderName+":p/z").Stdout; !strings.Contains(out, "set-aside") {
+		t.Errorf("history lacks what the command wrote:\n%s", out)
 	}
 
 	must(t, a.Kill())
@@ -193,8 +205,9 @@ func TestTransactionCrashes(t *testing.T) {
 	lockstep(t, ctx, b, 0, "wait", "--all")
 	waitSynced(t, ctx, c, a)
 	waitText(t, ctx, treePath(b, "p/y"), "4")
-	if got := waitIdle(t, ctx, c).HeadRevision; got != head+2 {
-		t.Errorf("two transactions made %d revisions", got-head)
+	waitIdle(t, ctx, c)
+	if got := published(t, ctx, b, head); len(got) != 2 {
+		t.Errorf("two transactions made %d revisions", len(got))
 	}
 }
 
@@ -217,9 +230,12 @@ func TestTransactionChangesIgnoreRules(t *testing.T) {
 				must(t, b.Start(ctx))
 			}
 			lockstep(t, ctx, b, 0, "wait")
-			if got, diff := waitIdle(t, ctx, c).HeadRevision, harness.Diff(want, snapshot(t, b)); got != head || len(diff) > 0 {
-				t.Fatalf("%q, crash %v: %d new revisions, differences %q", script, crash, got-head, diff)
+			waitIdle(t, ctx, c)
+			if got, diff := published(t, ctx, b, head), harness.Diff(want, snapshot(t, b)); len(got) > 0 || len(diff) > 0 {
+				t.Fatalf("%q, crash %v: %d new revisions, differences %q", script, crash, len(got), diff)
 			}
+			lockstep(t, ctx, b, 1, "log", folderName+":p/.env")
+			lockstep(t, ctx, b, 1, "log", folderName+":p/d/.env")
 		}
 	}
 }
@@ -347,7 +363,7 @@ func TestTransactionBank(t *testing.T) {
 	waitIdle(t, ctx, c)
 	waitSynced(t, ctx, c, a)
 
-	log := decode[[]api.LogCommit](t, lockstep(t, ctx, a, 0, "log", folderName, "--json", "-n", "100000").Stdout)
+	log := published(t, ctx, a, 0)
 	moved, committed := 0, map[any]bool{}
 	for i := len(log) - 1; i >= 0; i-- {
 		balance := func(account string) int {

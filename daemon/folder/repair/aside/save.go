@@ -112,16 +112,17 @@ func (s *save) add(ctx context.Context, x file) error {
 // ruleFor returns a rule that ignores x, if there is one. A directory takes its ignore files along when it is set aside,
 // and they still protect the files that came with them.
 func (s *save) ruleFor(x file) ignore.Match {
+	// The folder's rules come first, so that an ignore file which is being moved is seen in one of its places.
+	if rule := s.opts.Rule(s.fs, x.from); rule.Ignored() {
+		return rule
+	}
 	var moved ignore.Set
 	for dir := x.from; dir != ""; {
 		dir = dir.Dir()
 		moved.Put(dir, watcher.ReadRules(s.fs, dir.Rebase("", x.dir)))
 	}
 	const isDir = false
-	if rule := moved.Match(x.from, isDir); rule.Ignored() {
-		return rule
-	}
-	return s.opts.Rule(s.fs, x.from)
+	return moved.Match(x.from, isDir)
 }
 
 // read returns the content of x and stores it, unless history does not need it.
