@@ -125,7 +125,7 @@ func (q *recentQuery) run(ctx context.Context) (res api.RecentResult, err error)
 }
 
 func (q *recentQuery) addCommit(c meta.Commit) error {
-	if c.Origin == command.OriginForget { // The files are still on every disk.
+	if c.Origin == command.OriginForget || c.Origin == command.OriginSetAside { // No disk has changed.
 		return nil
 	}
 	q.owners = map[entry.ID]*burst{}

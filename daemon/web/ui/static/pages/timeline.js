@@ -20,6 +20,7 @@ const origins = {
   import: "Import",
   transaction: "Transaction",
   forget: "Stopped tracking",
+  "set-aside": "Not in the folder",
 };
 
 /** @param {Api.LogCommit} commit */
