@@ -109,14 +109,17 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 	if err != nil {
 		return res, err
 	}
-	if _, known, err := folder.At(p, ^id.Revision(0)); err != nil {
+	_, known, err := folder.At(p, ^id.Revision(0))
+	if err != nil {
 		return res, err
-	} else if !known && pruned.Revisions == 0 {
-		return res, reason.Errorf(reason.PurgeNoHistory(f.Name), "purge: %q has no history in folder %q", string(p), f.Name)
 	}
 	plan, err := folder.PlanPurge(p)
 	if err != nil {
 		return res, err
+	}
+	// A path that was only ever set aside is unknown, and yet has versions.
+	if !known && len(plan.Versions) == 0 && pruned.Revisions == 0 {
+		return res, reason.Errorf(reason.PurgeNoHistory(f.Name), "purge: %q has no history in folder %q", string(p), f.Name)
 	}
 	if len(plan.Current) > 0 && !r.KeepCurrent {
 		return res, reason.Errorf(reason.PurgeStillExists(), "purge: %q still exists", string(plan.Current[0]))
