@@ -27,11 +27,15 @@ the files and still restore them. Files that are still being written may be
 skipped with a warning, which does not affect the exit code. Open SQLite
 databases are waited for if they are between transactions or in WAL mode.
 
-Even with --all, this covers only this machine's changes and what the others
-have already committed, so run it on the machine where you edited.
+With --all, also wait for the machines that are online or come online meanwhile.
+Those that stay offline are named. This still covers only this machine's changes
+and what the others have already committed, so run it where you edited.
 
 With --copies N, also wait until N machines or backups have durably stored all
 history up to that revision. That fails at once if fewer are planned.
+
+Without FOLDER, --all and --copies cover every folder of your machines, including
+people's own and others that have no directory here.
 
 With --peers, wait instead until the reachable machines that sync the folder have
 this machine's saves. That also works while too few machines are online to add
@@ -56,7 +60,7 @@ decision on the other machines.`,
 	}
 	f := cmd.Flags()
 	f.DurationVar(&r.Timeout, "timeout", time.Minute, "give up after `TIME`, such as 10m")
-	f.BoolVar(&r.All, "all", false, "also wait for every machine that is currently online")
+	f.BoolVar(&r.All, "all", false, "also wait for every machine that is online")
 	f.BoolVar(&r.Peers, "peers", false, "wait until the reachable machines have this machine's saves")
 	f.IntVar(&r.Copies, "copies", 0, "also wait until `N` keepers hold the history")
 	f.BoolVar(&r.Linearizable, "linearizable", false, "catch up with the cluster first")
@@ -100,6 +104,10 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 	if len(res.Disconnected) > 0 {
 		fmt.Fprintf(a.out.Stderr, "stopped waiting for machines that went offline: %s\n", strings.Join(res.Disconnected, ", "))
 	}
+	neverOnline := slices.DeleteFunc(slices.Clone(res.LeftOut), func(name string) bool { return slices.Contains(res.Disconnected, name) })
+	if len(neverOnline) > 0 {
+		fmt.Fprintf(a.out.Stderr, "did not wait for machines that are offline: %s\n", strings.Join(neverOnline, ", "))
+	}
 	if a.out.JSON {
 		return output.PrintJSON(a.out.Stdout, res)
 	}
@@ -135,7 +143,11 @@ func waitOutcome(f api.WaitFolder, all bool) string {
 		return outcome + offlineClause(f)
 	}
 	if f.Unsubscribed {
-		return fmt.Sprintf("the changes made through mounts are in history as of revision %d", f.Revision)
+		outcome := fmt.Sprintf("in history as of revision %d, with no directory on this machine", f.Revision)
+		if f.Caveat != nil {
+			outcome += "; " + render.Text(f.Caveat)
+		}
+		return outcome
 	}
 	if f.Caveat != nil {
 		return fmt.Sprintf("revision %d is applied on this machine; %s", f.Revision, render.Text(f.Caveat))

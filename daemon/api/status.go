@@ -428,9 +428,9 @@ func (n FolderNode) Active() bool { return n.Online && !n.Paused }
 
 // WaitRequest waits until all local changes made before the call are committed and the
 // resulting revision is applied on this node. With All, it also waits for the members that are
-// online at the time of the call.
+// online or come online meanwhile.
 type WaitRequest struct {
-	Folder       string        `json:"folder,omitempty"` // empty for all folders on this node
+	Folder       string        `json:"folder,omitempty"` // empty for all folders
 	Timeout      time.Duration `json:"timeout_ns"`
 	All          bool          `json:"all,omitempty"`
 	Linearizable bool          `json:"linearizable,omitempty"`
@@ -471,6 +471,8 @@ type WaitResult struct {
 	Folders []WaitFolder `json:"folders"`
 	// Disconnected names the members that went offline during a wait with All or Peers.
 	Disconnected []string `json:"disconnected"`
+	// LeftOut names the members that a wait with All does not cover, because they are offline. It includes Disconnected.
+	LeftOut []string `json:"left_out,omitempty"`
 	// Warnings lists paths that are never synced: FIFOs, sockets, devices and mount points.
 	Warnings []BlockedPath `json:"warnings"`
 	ElapsedS float64       `json:"elapsed_s"`
@@ -492,7 +494,7 @@ type WaitFolder struct {
 	Unsettled []BlockedPath `json:"unsettled,omitempty"`
 	// Caveat is set if this node cannot tell whether there is a newer revision.
 	Caveat *reason.Reason `json:"caveat,omitempty"`
-	// Unsubscribed is true if this machine does not sync the folder, but has saved to it through a mount.
+	// Unsubscribed is true if the folder has no directory on this machine.
 	Unsubscribed bool `json:"unsubscribed,omitempty"`
 	// Peers names the machines that have this machine's saves. It is set if the request had Peers.
 	Peers []string `json:"peers,omitempty"`

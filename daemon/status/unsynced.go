@@ -93,10 +93,10 @@ func newestUnkept(folder *meta.FolderView, author id.Node, copies meta.Replicati
 	return 0, nil
 }
 
-// waitUnsynced is like waitFolder for a folder that this node saves to without syncing it. It waits until this node's
-// saves are committed and at least one keeper has their content. It then waits for the given nodes and number of
-// copies.
-func (w *Waiter) waitUnsynced(ctx context.Context, f id.Folder, nodes []id.Node, copies int, res *api.WaitResult) error {
+// waitUnsynced is like waitFolder for a folder that has no directory on this node. It waits until this node's saves, if
+// there are any, are committed and at least one keeper has their content. It then waits for the given nodes, and for the
+// copies that req asks for.
+func (w *Waiter) waitUnsynced(ctx context.Context, req api.WaitRequest, f id.Folder, nodes []id.Node, res *api.WaitResult) error {
 	if err := w.waitSent(ctx, f); err != nil {
 		return err
 	}
@@ -115,19 +115,15 @@ func (w *Waiter) waitUnsynced(ctx context.Context, f id.Folder, nodes []id.Node,
 			return err
 		}
 	}
-	w.cluster.Peers.AwaitProgress(f)
-	if len(nodes) > 0 {
-		dropped, err := w.waitPeers(ctx, f, state.Head, nodes)
-		if err != nil {
-			return err
-		}
-		res.Disconnected = append(res.Disconnected, dropped...)
+	if err := w.waitOthers(ctx, req, f, state.Head, nodes, res); err != nil {
+		return err
 	}
 	out := api.WaitFolder{Name: rec.Name, Revision: uint64(state.Head), Unsubscribed: true}
 	out.Nodes = slices.DeleteFunc(w.cluster.progress(f, api.FolderStatus{}), func(n api.FolderNode) bool { return n.Self })
-	if copies > 0 {
+	out.Caveat = w.caveat(w.cluster.connectivity())
+	if req.Copies > 0 && state.Head > 0 { // A folder that has never had a file needs no keepers.
 		var err error
-		out.Replication, err = w.waitCopies(ctx, f, state.Head, copies)
+		out.Replication, err = w.waitCopies(ctx, f, state.Head, req.Copies)
 		if err != nil {
 			return err
 		}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/mounts"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
@@ -20,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -59,7 +59,7 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 		return res, err
 	}
 	w.folders.ResumeRemounted(ctx)
-	engines, unsynced, err := w.selectFolders(req.Folder)
+	engines, _, err := w.selectFolders(req)
 	if err != nil {
 		return res, err
 	}
@@ -80,36 +80,16 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 		return res, err
 	}
 
-	var online []id.Node
-	if req.All || req.Peers {
-		online = onlineAfterProbe(w.cluster.Members.Nodes(), w.cluster.connected, func(silent []id.Node) {
-			ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-			defer cancel()
-			w.cluster.Quorum.Poll(ctx, silent)
-		})
+	switch {
+	case req.All:
+		res, err = w.waitAll(ctx, req)
+	case req.Peers:
+		res, err = w.waitFolders(ctx, req, w.onlineNodes(ctx))
+	default:
+		res, err = w.waitFolders(ctx, req, nil)
 	}
-	for f, e := range engines {
-		switch {
-		case req.Attempted:
-			err = e.WaitAttempted(ctx)
-		case req.Peers:
-			err = w.waitHandedOver(ctx, f, e, online, &res)
-		default:
-			err = w.waitFolder(ctx, f, e, online, req.Copies, &res)
-		}
-		if err != nil {
-			return res, w.WaitError(f, e, err)
-		}
-	}
-	if !req.Attempted {
-		for _, f := range unsynced {
-			if err := w.waitUnsynced(ctx, f, online, req.Copies, &res); err != nil {
-				return res, err
-			}
-			if names, cause := w.reached(f, online, res.Disconnected); req.Peers && len(names) == 0 {
-				return res, waitFailed(w.folders.Name(f), cause)
-			}
-		}
+	if err != nil {
+		return res, err
 	}
 	slices.SortFunc(res.Folders, func(a, b api.WaitFolder) int { return strings.Compare(a.Name, b.Name) })
 	slices.Sort(res.Disconnected)
@@ -120,55 +100,57 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 	return res, w.checkCutOff(req)
 }
 
-// selectFolders returns the folders to wait for: the engines of those that this node syncs, and the IDs of those that
-// it has only saved to or only caches. An empty name selects them all. Any other name selects one folder, which may also be a mounted
-// folder that nothing was saved to.
-func (w *Waiter) selectFolders(name string) (engines map[id.Folder]*folder.Engine, unsynced []id.Folder, err error) {
-	engines = w.folders.Engines()
-	unsynced, err = w.reporter.unsyncedSavedTo(engines)
+// waitFolders waits for each folder that req covers, on this node and on the members in online.
+func (w *Waiter) waitFolders(ctx context.Context, req api.WaitRequest, online []id.Node) (res api.WaitResult, _ error) {
+	engines, _, err := w.selectFolders(req)
 	if err != nil {
-		return nil, nil, err
+		return res, err
 	}
-	cached, err := w.leftToOwnBackup()
-	for _, f := range cached {
-		if engines[f] == nil && !slices.Contains(unsynced, f) {
-			unsynced = append(unsynced, f)
+	for f, e := range engines {
+		switch {
+		case req.Attempted:
+			err = e.WaitAttempted(ctx)
+		case req.Peers:
+			err = w.waitHandedOver(ctx, req, f, e, online, &res)
+		default:
+			err = w.waitFolder(ctx, req, f, e, online, &res)
+		}
+		if err != nil {
+			return res, w.WaitError(f, e, err)
 		}
 	}
-	if err != nil || name == "" {
-		return engines, unsynced, err
+	if req.Attempted {
+		return res, nil
 	}
-	rec, err := w.folders.ByName(name)
-	switch {
-	case err != nil:
-		return nil, nil, err
-	case engines[rec.ID] != nil:
-		return map[id.Folder]*folder.Engine{rec.ID: engines[rec.ID]}, nil, nil
-	case slices.Contains(unsynced, rec.ID), mounts.HasFolder(w.reporter.Home, name):
-		return nil, []id.Folder{rec.ID}, nil
+	// List the other folders only now. A node that has just reconnected learns of new ones as it catches up.
+	if err := w.catchUp(ctx); errors.Is(err, context.DeadlineExceeded) {
+		return res, api.Errorf(api.CodeTimeout, "timed out waiting for the latest changes from the other machines")
+	} else if err != nil {
+		return res, err
 	}
-	return nil, nil, notLocalError(name)
+	_, unsynced, err := w.selectFolders(req)
+	if err != nil {
+		return res, err
+	}
+	for _, f := range unsynced {
+		if err := w.waitUnsynced(ctx, req, f, online, &res); err != nil {
+			return res, err
+		}
+		if names, cause := w.reached(f, online, res.Disconnected); req.Peers && len(names) == 0 {
+			return res, waitFailed(w.folders.Name(f), cause)
+		}
+	}
+	return res, nil
 }
 
-// leftToOwnBackup returns the folders of which a backup that this node writes holds the only copy. Their newest uploads
-// are only on this node's disk until the backup confirms them.
-func (w *Waiter) leftToOwnBackup() (out []id.Folder, _ error) {
-	v := w.reporter.Machine.View()
-	defer v.Close()
-	all, err := v.Folders()
-	if err != nil {
-		return nil, err
+// catchUp applies the log as far as the leader has reported applying it. A folder could otherwise look up to date while
+// revisions that are already committed are still on their way here.
+func (w *Waiter) catchUp(ctx context.Context) error {
+	index, known := w.cluster.leaderIndex()
+	if !known {
+		return nil
 	}
-	for _, f := range all {
-		r, err := v.Keepers(f.ID).Replication()
-		if err != nil {
-			return nil, err
-		}
-		if !r.SoleBackup.IsZero() && r.Keeper(r.SoleBackup).Writer == w.cluster.Members.Self() {
-			out = append(out, f.ID)
-		}
-	}
-	return out, nil
+	return w.cluster.Raft.WaitApplied(ctx, index)
 }
 
 // checkCutOff fails if waiting is pointless because the user must act first. That is so if a newer cluster has replaced
@@ -219,23 +201,13 @@ func (w *Waiter) waitMerged(ctx context.Context, req api.WaitRequest) error {
 	}
 }
 
-// onlineAfterProbe returns the nodes that are online. It first probes those that
-// appear offline, because this machine may have missed their heartbeats while it
-// was asleep or overloaded.
-func onlineAfterProbe(nodes []id.Node, online func(id.Node) bool, probe func(silent []id.Node)) []id.Node {
-	probe(slices.DeleteFunc(slices.Clone(nodes), online))
-	return slices.DeleteFunc(slices.Clone(nodes), func(n id.Node) bool { return !online(n) })
-}
-
 // waitFolder waits for one folder on this node and on the given peers, and adds
 // the outcome to res.
-func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, nodes []id.Node, copies int, res *api.WaitResult) error {
-	// First apply the log as far as the leader has reported applying it. The engine could otherwise look up to date
-	// while revisions that are already committed are still on their way here.
-	if index, known := w.cluster.leaderIndex(); known {
-		if err := w.cluster.Raft.WaitApplied(ctx, index); err != nil {
-			return err
-		}
+func (w *Waiter) waitFolder(
+	ctx context.Context, req api.WaitRequest, f id.Folder, e *folder.Engine, nodes []id.Node, res *api.WaitResult,
+) error {
+	if err := w.catchUp(ctx); err != nil {
+		return err
 	}
 	receipt := e.NewReceipt()
 	defer receipt.Close()
@@ -247,13 +219,8 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	if err := e.Stranded().Check(ctx); err != nil {
 		return err
 	}
-	w.cluster.Peers.AwaitProgress(f)
-	if len(nodes) > 0 {
-		dropped, err := w.waitPeers(ctx, f, rev, nodes)
-		if err != nil {
-			return err
-		}
-		res.Disconnected = append(res.Disconnected, dropped...)
+	if err := w.waitOthers(ctx, req, f, rev, nodes, res); err != nil {
+		return err
 	}
 	// Wait until this node's saves are stored in history. Do so only after the peers have the files, because storing
 	// would slow down the transfer to them.
@@ -270,15 +237,9 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	out.Unsettled = qualifiedPaths(name, reached.Unsettled)
 	connectivity := w.cluster.connectivity()
 	out.Unreported = connectivity.Unreported
-	if upgrade := summary.UpgradeNeeded(connectivity); upgrade != nil {
-		out.Caveat = upgrade
-	} else if connectivity.Split.Is(reason.HistoriesDiffer) {
-		out.Caveat = connectivity.Split
-	} else if _, known := w.cluster.leaderIndex(); !known {
-		out.Caveat = reason.HeadUnknown(summary.QuorumCause(connectivity))
-	}
-	if copies > 0 {
-		if out.Replication, err = w.waitCopies(ctx, f, rev, copies); err != nil {
+	out.Caveat = w.caveat(connectivity)
+	if req.Copies > 0 {
+		if out.Replication, err = w.waitCopies(ctx, f, rev, req.Copies); err != nil {
 			return err
 		}
 	}
@@ -287,10 +248,32 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	return nil
 }
 
-// waitPeers waits until each pending node has applied rev or gone offline. It
-// returns the names of those that went offline.
-func (w *Waiter) waitPeers(ctx context.Context, f id.Folder, rev id.Revision, pending []id.Node) (dropped []string, err error) {
+// caveat returns why there may be newer revisions than this node knows of, or nil.
+func (w *Waiter) caveat(connectivity api.ClusterStatus) *reason.Reason {
+	if upgrade := summary.UpgradeNeeded(connectivity); upgrade != nil {
+		return upgrade
+	}
+	if connectivity.Split.Is(reason.HistoriesDiffer) {
+		return connectivity.Split
+	}
+	if _, known := w.cluster.leaderIndex(); !known {
+		return reason.HeadUnknown(summary.QuorumCause(connectivity))
+	}
+	return nil
+}
+
+// waitPeers waits until each pending node has applied rev or gone offline. It returns the names of those that went
+// offline. With req.All, it also waits for a node that only keeps the folder's history to store rev.
+func (w *Waiter) waitPeers(
+	ctx context.Context, req api.WaitRequest, f id.Folder, rev id.Revision, pending []id.Node,
+) (dropped []string, err error) {
 	c := w.cluster
+	// The leader has taken part in the commit. If it goes offline, no other machine may have the files, so a wait for
+	// all gives it up only once the others have chosen a successor.
+	var committer id.Node
+	if leader := c.Raft.Leader(); req.All && slices.Contains(pending, leader) && c.connected(leader) {
+		committer = leader
+	}
 	changed, stop := c.Peers.Watch()
 	defer stop()
 	var polled time.Time
@@ -304,11 +287,14 @@ func (w *Waiter) waitPeers(ctx context.Context, f id.Folder, rev id.Revision, pe
 			}
 			polled = time.Now()
 		}
+		if leader := c.Raft.Leader(); !leader.IsZero() && leader != committer {
+			committer = id.Node{}
+		}
 		var behind []id.Node
 		var behindNames []string
 		for _, m := range pending {
 			name := c.Members.Name(m)
-			if !c.connected(m) {
+			if !c.connected(m) && m != committer {
 				dropped = append(dropped, name)
 				continue
 			}
@@ -317,8 +303,15 @@ func (w *Waiter) waitPeers(ctx context.Context, f id.Folder, rev id.Revision, pe
 			sameHistory := responded[m] && !c.Standings.Differs(m)
 			if h, ok := c.Peers.Last(m); ok && sameHistory {
 				done, obstacle := peerProgress(name, h, f, rev)
+				st, syncs := folderState(h, f)
+				if req.All && !syncs {
+					k, err := w.keeperOfSaves(f, m)
+					if err != nil {
+						return dropped, err
+					}
+					done, obstacle = keeperProgress(name, k, h.Paused, rev)
+				}
 				if obstacle != nil {
-					st, _ := folderState(h, f)
 					return dropped, waitFailed(w.folders.Name(f), obstacle).WithPaths(peerNode(name, true, st).Paths)
 				}
 				if done {
@@ -358,6 +351,47 @@ func peerProgress(name string, h peers.Heartbeat, f id.Folder, rev id.Revision) 
 		return false, reason.PeerPaused(name)
 	case state == api.SyncBlocked && !revMayUnblock:
 		return false, summary.Obstacles(n)[0]
+	}
+	return false, nil
+}
+
+// keeperOfSaves returns the keeper record of a member, without the missing versions that other machines have committed.
+// The machine that has such a version may be offline, and a wait for all must succeed without it.
+func (w *Waiter) keeperOfSaves(f id.Folder, member id.Node) (command.Keeper, error) {
+	v := w.reporter.Machine.View()
+	defer v.Close()
+	copies, err := v.Keepers(f).Replication()
+	if err != nil {
+		return command.Keeper{}, err
+	}
+	k := copies.Keeper(member)
+	missing := k.Missing
+	k.Missing = nil
+	for _, span := range missing {
+		for rev := span.First.Revision; rev <= span.Last.Revision; rev++ {
+			commit, _, err := v.In(f).Commit(rev)
+			if err != nil {
+				return k, err
+			}
+			if commit.Proposer() == w.cluster.Members.Self() {
+				k.Missing = append(k.Missing, span)
+				break
+			}
+		}
+	}
+	return k, nil
+}
+
+// keeperProgress is like peerProgress for a peer that has no directory for the folder, such as a server that only
+// stores its history. k is the peer's keeper record, or zero if it has none.
+func keeperProgress(name string, k command.Keeper, isPaused bool, rev id.Revision) (done bool, obstacle *reason.Reason) {
+	switch {
+	case !k.Active, !k.Willing(), k.Complete() >= rev:
+		return true, nil
+	case k.NoRoom:
+		return false, reason.KeepersFull([]string{name})
+	case isPaused:
+		return false, reason.PeerPaused(name)
 	}
 	return false, nil
 }

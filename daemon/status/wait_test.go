@@ -7,6 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // After this machine has slept, a peer appears offline until it is probed.
@@ -46,6 +47,29 @@ func TestPeerProgress(t *testing.T) {
 		}
 		if done != tt.done || code != tt.obstacle {
 			t.Errorf("%+v: got %v, %q; want %v, %q", tt.state, done, code, tt.done, tt.obstacle)
+		}
+	}
+}
+
+func TestKeeperProgress(t *testing.T) {
+	keeper := func(change func(*command.Keeper)) command.Keeper {
+		k := command.Keeper{Active: true, Offer: command.OfferAuto, Watermark: 4}
+		change(&k)
+		return k
+	}
+	for name, tt := range map[string]struct {
+		keeper        command.Keeper
+		done, blocked bool
+	}{
+		"no keeper": {done: true},
+		"behind":    {keeper: keeper(func(*command.Keeper) {})},
+		"current":   {keeper: keeper(func(k *command.Keeper) { k.Watermark = 5 }), done: true},
+		"resigning": {keeper: keeper(func(k *command.Keeper) { k.Offer = command.OfferNone }), done: true},
+		"full":      {keeper: keeper(func(k *command.Keeper) { k.NoRoom = true }), blocked: true},
+	} {
+		done, obstacle := keeperProgress("nas", tt.keeper, false, 5)
+		if done != tt.done || (obstacle != nil) != tt.blocked {
+			t.Errorf("%s: got %v, %v", name, done, obstacle)
 		}
 	}
 }

@@ -17,7 +17,9 @@ import (
 
 // waitHandedOver waits until every online node that syncs folder f has this node's saves, and adds the outcome to res.
 // It works with or without a quorum. It fails unless at least one node has received the saves.
-func (w *Waiter) waitHandedOver(ctx context.Context, f id.Folder, e *folder.Engine, online []id.Node, res *api.WaitResult) error {
+func (w *Waiter) waitHandedOver(
+	ctx context.Context, req api.WaitRequest, f id.Folder, e *folder.Engine, online []id.Node, res *api.WaitResult,
+) error {
 	w.cluster.Quorum.Poll(ctx, online) // An older heartbeat may lack a folder that a peer has just added.
 	nodes := w.syncing(f, online)
 	if len(nodes) == 0 {
@@ -32,7 +34,7 @@ func (w *Waiter) waitHandedOver(ctx context.Context, f id.Folder, e *folder.Engi
 		if leader.IsZero() {
 			err = w.waitExchanged(term, f, e, nodes, res)
 		} else {
-			err = w.waitFolder(term, f, e, nodes, 0, res)
+			err = w.waitFolder(term, req, f, e, nodes, res)
 		}
 		leaderChanged := term.Err() != nil && ctx.Err() == nil
 		cancel()

@@ -123,6 +123,7 @@ func (r *router) wait(ctx context.Context, req api.WaitRequest) (api.WaitResult,
 	for _, part := range parts {
 		res.Folders = append(res.Folders, part.Folders...)
 		res.Disconnected = append(res.Disconnected, part.Disconnected...)
+		res.LeftOut = append(res.LeftOut, part.LeftOut...)
 		res.Warnings = append(res.Warnings, part.Warnings...)
 	}
 	slices.SortFunc(res.Folders, func(a, b api.WaitFolder) int { return strings.Compare(a.Name, b.Name) })
