@@ -17,11 +17,13 @@ func newVerifyCommand(a *app) *cobra.Command {
 		Use:   "verify [FOLDER]",
 		Short: "Check files and history for corruption",
 		Long: `Check this machine's synced files, stored data and history against their hashes,
-and check that every version is available on some machine. With FOLDER, check
-only that folder. Files that are being modified are skipped. It is safe to
-interrupt the command.
+and check that every version is available on some machine. That includes people's
+own folders and others that have no directory here. With FOLDER, check only that
+folder. Files that are being modified are skipped. It is safe to interrupt the
+command.
 
-Without FOLDER, the backups that this machine writes are downloaded and checked.
+The backups that this machine writes are downloaded and checked. With FOLDER,
+that applies only to a backup that has the folder's only copy.
 
 With --repair, corrupt data is replaced from an intact copy on this or another
 machine. Corrupt files are saved in .lockstep/damaged in their folder.

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Collector collects the node's garbage.
@@ -63,14 +66,21 @@ func (s Storage) GC(ctx context.Context, req api.GCRequest) (api.GCResult, error
 	return res, err
 }
 
-// Verify verifies the node. Unless req names a folder or the node is restarting, it then downloads and checks the
-// backups that it writes, and lists the backups that other members write.
+// Verify verifies the node. Unless the node is restarting, it then downloads and checks the backups that it writes,
+// and lists the backups that other members write. If req names a folder, that concerns only a backup with its only copy.
 func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
 	res, err := s.Verifier.Verify(ctx, req, emit)
-	if err != nil || req.Folder != "" || res.Restarting {
+	if err != nil || res.Restarting {
+		return res, err
+	}
+	sole, err := view(s.Backups.opts.Machine, func(v *meta.View) (command.Keeper, error) { return soleBackupOf(v, req.Folder) })
+	if err != nil {
 		return res, err
 	}
 	for _, r := range s.Backups.all() {
+		if req.Folder != "" && r.ID != sole.ID {
+			continue
+		}
 		if err := emit(api.VerifyItem{Progress: &api.VerifyProgress{Phase: "backup " + r.Name}}); err != nil {
 			return res, err
 		}
@@ -102,8 +112,20 @@ func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(ap
 			}
 		}
 	}
-	res.OtherBackups = s.otherBackups()
+	res.OtherBackups = slices.DeleteFunc(s.otherBackups(), func(b api.VerifyBackup) bool {
+		return req.Folder != "" && b.Name != sole.Name
+	})
 	return res, context.Cause(ctx)
+}
+
+// soleBackupOf returns the record of the backup that has the only copy of the named folder, or zero if there is none.
+func soleBackupOf(v *meta.View, name string) (command.Keeper, error) {
+	f, exists, err := v.FolderByName(name)
+	if err != nil || !exists {
+		return command.Keeper{}, err
+	}
+	copies, err := v.Keepers(f.ID).Replication()
+	return copies.Keeper(copies.SoleBackup), err
 }
 
 // otherBackups returns the cluster's backups to which this node has no access.

@@ -113,7 +113,7 @@ func (s *Scrubber) newContentCheck(v *verification, view *meta.View, f meta.Fold
 }
 
 func (v *verification) checkContents(ctx context.Context, f meta.Folder) (err error) {
-	if f.Removed || v.scrubber.folders.Engine(f.ID) == nil {
+	if f.Removed {
 		return nil
 	}
 	view := v.scrubber.machine.View()
@@ -498,7 +498,11 @@ func (c *contentCheck) recoverObjects(ctx context.Context, items []repairItem, t
 	}
 	var lost []chunks.Lost
 	wanted := make(map[id.Digest]bool)
+	isSynced := c.pass.scrubber.folders.Engine(c.folder.ID) != nil
 	for _, l := range items {
+		if !isSynced && !l.own { // Do not fetch what this node neither syncs nor is meant to store.
+			continue
+		}
 		for w, err := range c.missing(ctx, l.file, false) {
 			if err != nil {
 				return false, err

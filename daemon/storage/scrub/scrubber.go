@@ -319,10 +319,8 @@ func (s *Scrubber) Verify(ctx context.Context, r api.VerifyRequest, emit func(ap
 		if err = errors.Join(err, view.Close()); err != nil {
 			return v.res, err
 		}
-		// A private folder is stored without being synced, and only a request that names it lists its damaged files.
-		isHere := s.folders.Engine(f.ID) != nil || s.folders.IsPrivate(f)
-		if !ok || !isHere {
-			return v.res, reason.Errorf(reason.UnknownFolder(), "verify: folder %q is not on this machine", r.Folder)
+		if !ok {
+			return v.res, reason.Errorf(reason.UnknownFolder(), "verify: there is no folder %q", r.Folder)
 		}
 		v.only = &f
 	}
