@@ -236,6 +236,11 @@ func newDeviceLsCommand(a *app) *cobra.Command {
 func explainEarlierDevices(list api.Devices) string {
 	var sb strings.Builder
 	for _, d := range list.Removed {
+		if d.Lost { // Advise no second report, which would suspend the device that made the first.
+			output.Wrap(&sb, "", 2, fmt.Sprintf("%s was reported as lost, and a device or link that was added with it still works; "+
+				"that is expected if %s made the report from that device, or you have resumed it", d.Name, d.Person))
+			continue
+		}
 		text := fmt.Sprintf("%s was removed, and what was added with it still works; if it was lost or stolen, run `%s`",
 			d.Name, shell.Commandf("lockstep device rm %s --lost", d.Name))
 		if slices.ContainsFunc(list.Devices, func(other api.Device) bool { return other.Name == d.Name }) {

@@ -42,6 +42,8 @@ type Device struct {
 	App bool `json:"app,omitempty"`
 	// AddedBy names the device through which the person added this one, if they did.
 	AddedBy string `json:"added_by,omitempty"`
+	// Lost is true for a revoked device whose loss has been reported.
+	Lost bool `json:"lost,omitempty"`
 	// Current is true for the device that is asking.
 	Current bool `json:"current,omitempty"`
 	// Links counts the links that it has made. They end with it, unless it is a person's.

@@ -113,7 +113,10 @@ func (l deviceList) removedDevices(by meta.Share) ([]api.Device, error) {
 			continue
 		}
 		about := l.shares.describe("", share)
+		earlier, hasNamesake := byName[share.Name]
+		namesakesAreLost := !hasNamesake || earlier.Lost
 		byName[share.Name] = api.Device{
+			Lost: share.Lost && namesakesAreLost,
 			Name: about.Name, Label: about.Label, State: about.State, Person: about.Person,
 			Folders: []api.DeviceFolder{}, Created: about.Created, CreatedBy: about.CreatedBy, AddedBy: about.Device,
 		}

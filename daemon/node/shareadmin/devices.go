@@ -3,6 +3,7 @@ package shareadmin
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -335,11 +336,13 @@ func (s *Service) removeDevice(ctx context.Context, name string, lost bool, by m
 	// to a decoy.
 	var revocations []command.ShareCmd
 	hadName := false
+	wasReported := true
 	for _, share := range before {
 		if !share.Kind.IsCredential() || share.Name != name || share.ID == found.id || !isAllowed(share) {
 			continue
 		}
 		hadName = true
+		wasReported = wasReported && share.Lost
 		// A second report can matter, because the first spared the device that made it, which may be the thief's.
 		changesNothing := share.Lost && by.IsPersonal() && !adders[share.ID]
 		if lost && !changesNothing {
@@ -354,6 +357,9 @@ func (s *Service) removeDevice(ctx context.Context, name string, lost bool, by m
 		found = device{Device: api.Device{Name: name, Folders: []api.DeviceFolder{}}}
 	}
 	if len(revocations) == 0 && hadName && !by.IsPersonal() {
+		if wasReported { // Advise no second report, which would suspend the device that made the first.
+			return none, fmt.Errorf("%s: %s is revoked already, and was reported as lost", action, name)
+		}
 		return none, reason.Errorf(reason.DeviceRevoked(name), "%s: %s is revoked already", action, name)
 	}
 	if len(revocations) == 0 {

@@ -50,7 +50,8 @@ export function People({ status }) {
     people.length === 0 && nobody,
     people.map((person) => {
       const paused = suspended.filter((item) => item.person === person.name);
-      const earlier = removed?.filter((device) => device.person === person.name);
+      // Reporting a loss again from here would pause the device from which the person has reported it.
+      const earlier = removed?.filter((device) => device.person === person.name && !device.lost);
       return html`<${PersonCard}
         key=${person.name}
         person=${person}
