@@ -88,11 +88,11 @@ var (
 	SpecialFileInWay  = define("special_file_in_way", Message{Text: "a special file is in the way"})
 	IgnoredFilesInWay = define("ignored_files_in_way", Message{
 		Text:   "a directory that contains ignored files is in the way",
-		Advice: "move or delete them",
+		Advice: "move them out of the folder; history does not have them, so deleting them cannot be undone",
 	})
 	ExcludedFilesInWay = define("excluded_files_in_way", Message{
 		Text:   "files that this machine's \"only\" setting or .lockstep/ignore leaves out are in the way",
-		Advice: "move or delete them",
+		Advice: "move them out of the folder; history does not have them, so deleting them cannot be undone",
 	})
 	NameCollision   = define1("name_collision", path, Message{Text: "this filesystem cannot distinguish its name from {path}"})
 	NameUnsupported = define1("name_unsupported", failure, Message{
