@@ -155,7 +155,9 @@ func runRestored(ctx context.Context, a *app, o recoverOptions) error {
 	if res.Removed > 0 {
 		text = fmt.Sprintf("removed %s; %s", output.Plural(uint64(res.Removed), "lost file", "lost files"), text)
 	}
-	if res.Incomplete {
+	if res.Obstacle != "" {
+		text += "\nfiles that seem lost were not removed: " + output.OneLine(res.Obstacle)
+	} else if res.Incomplete {
 		text += "\nsome lost files may be left: switch on all your machines, resume what is paused or suspended, and run this again"
 	}
 	_, err = fmt.Fprintln(a.out.Stdout, text)

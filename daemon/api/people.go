@@ -136,4 +136,6 @@ type Restored struct {
 	// Incomplete is true if lost files may be left, because a machine is off, a folder is paused or suspended, or a
 	// file has just changed.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Obstacle is set with Incomplete if a backup or a disk that may have the files could not be read. It says why.
+	Obstacle string `json:"obstacle,omitempty"`
 }

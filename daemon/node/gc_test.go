@@ -73,6 +73,19 @@ func TestGCWithLostManifest(t *testing.T) {
 	if _, err := api.OpNodeRemove.Call(ctx, c, api.NodeRemoveRequest{Name: "offline", Force: true}); err != nil {
 		t.Fatal(err)
 	}
+	disk := t.TempDir()
+	if _, err := api.OpBackupAdd.Call(ctx, c, api.BackupAddRequest{Name: "usb", URL: disk}); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Rename(disk, disk+"-away"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := api.OpGC.Call(ctx, c, api.GCRequest{AcceptLoss: true}); err == nil || !strings.Contains(err.Error(), "usb may have") {
+		t.Errorf("GC with an unplugged backup: got %v, want a refusal", err)
+	}
+	if _, err := api.OpBackupRemove.Call(ctx, c, api.BackupRemoveRequest{Name: "usb"}); err != nil {
+		t.Fatal(err)
+	}
 	for _, dry := range []bool{true, false} {
 		res, err := api.OpGC.Call(ctx, c, api.GCRequest{AcceptLoss: true, DryRun: dry})
 		if err != nil || !slices.Equal(res.Abandoned, []string{"docs:big@1"}) || res.Freed < int64(len(old)) {

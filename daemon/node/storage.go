@@ -72,6 +72,7 @@ func newStorageLayer(
 		Machine:   stores.machine, Local: stores.local, Chunks: stores.chunks, Raft: consensus.raft,
 		Members: network.members, Peers: network.peers.Presence, Requests: network.peers.Requests,
 		Folders: folders.registry, Marker: marker, Pruner: l.pruner, Repairer: l.repairer,
+		Stores:  rechecker{chunks: stores.chunks, backups: l.backups},
 		Connect: consensus.newPuller().Connect, Log: env.log, CacheSize: env.settings.CacheSize,
 		Checkpoints: stores.checkpoints, ReadCache: l.readCache, Hurry: folders.keepers.Hurry,
 		AwaitPrunedReads: l.leases.AwaitPrunedReads,

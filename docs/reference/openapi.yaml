@@ -1323,6 +1323,9 @@ components:
         links:
           format: int64
           type: integer
+        lost:
+          type: boolean
+          x-omitempty: true
         name:
           type: string
         pair_by:
@@ -4032,6 +4035,9 @@ components:
         links:
           format: int64
           type: integer
+        lost:
+          type: boolean
+          x-omitempty: true
         name:
           type: string
         pair_by:
@@ -5128,6 +5134,9 @@ components:
         links:
           format: int64
           type: integer
+        lost:
+          type: boolean
+          x-omitempty: true
         name:
           type: string
         pair_by:
@@ -5386,6 +5395,9 @@ components:
           type: integer
         incomplete:
           type: boolean
+          x-omitempty: true
+        obstacle:
+          type: string
           x-omitempty: true
         removed:
           format: int64
@@ -7192,6 +7204,31 @@ components:
           type: string
           x-omitempty: true
       type: object
+    UnignoredRequest:
+      additionalProperties: false
+      properties:
+        decision:
+          type: string
+          x-omitempty: true
+        target:
+          $ref: "#/components/schemas/Target"
+        version:
+          type: string
+          x-omitempty: true
+      type: object
+    UnignoredResult:
+      additionalProperties: false
+      properties:
+        decision:
+          type: string
+          x-omitempty: true
+        folder:
+          type: string
+        paths:
+          $ref: "#/components/schemas/PlanPaths"
+        version:
+          type: string
+      type: object
     UpgradeFinishRequest:
       additionalProperties: false
       properties:
@@ -8283,6 +8320,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Read or change a folder's settings
+  /api/v1/folder/unignored:
+    post:
+      operationId: folder-unignored
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UnignoredRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/UnignoredResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List the files that are held because they are no longer ignored, and send them or keep them private
   /api/v1/folders:
     post:
       operationId: folders

@@ -20,7 +20,14 @@ const restoredAction = "tell the apps"
 // ContentSearch asks the members for content. It is implemented by *keeper.Service.
 type ContentSearch interface {
 	CanAskAll(f id.Folder) bool
+	RetryBackups(ctx context.Context, f id.Folder) error
 	IsNowhere(ctx context.Context, f id.Folder, c meta.Content) (bool, error)
+}
+
+// Rechecker looks for lost content that has come back.
+type Rechecker interface {
+	// Recheck fails if a place that may have such content cannot be read.
+	Recheck(context.Context) error
 }
 
 // Resender has people's apps send the files that the server lacks. All fields are required. It is safe for concurrent
@@ -28,6 +35,7 @@ type ContentSearch interface {
 type Resender struct {
 	Shares  *Service
 	Search  ContentSearch
+	Stores  Rechecker
 	Authors author.Source
 	// Engines returns the engines of the folders that this machine syncs.
 	Engines func() map[id.Folder]*folder.Engine
@@ -57,11 +65,10 @@ func (r Resender) Restored(ctx context.Context, _ api.RestoredRequest) (restored
 	if err := r.renew(ctx); err != nil {
 		return restored, err
 	}
-	removals, isComplete, err := r.planRemovals(ctx)
+	removals, err := r.planRemovals(ctx, &restored)
 	if err != nil {
 		return restored, fmt.Errorf("look for lost files: %w", err)
 	}
-	restored.Incomplete = !isComplete
 	if len(removals) == 0 {
 		return restored, nil
 	}
@@ -102,29 +109,47 @@ func (r Resender) renew(ctx context.Context) error {
 	return nil
 }
 
-// planRemovals returns the commands that remove the lost files from the folders that apps sync. isComplete is false if
-// it has left out a folder in which that is not safe yet.
-func (r Resender) planRemovals(ctx context.Context) (removals []command.CommitCmd, isComplete bool, _ error) {
+// planRemovals returns the commands that remove the lost files from the folders that apps sync. It leaves out the
+// folders in which that is not safe yet, and notes that in result.
+func (r Resender) planRemovals(ctx context.Context, result *api.Restored) (removals []command.CommitCmd, _ error) {
 	v := r.Shares.opts.Machine.View()
 	defer v.Close()
 	folders, err := v.Shares().OfApps()
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
-	isComplete = true
 	for f, shares := range folders {
 		lost, isKnown, err := r.lostFiles(ctx, v.In(f))
 		if err != nil {
-			return nil, false, err
+			return nil, err
+		}
+		if len(lost) > 0 { // What is known of a loss may be outdated, so read again before removing anything.
+			if err := r.readAgain(ctx, f); err != nil {
+				result.Incomplete = true
+				result.Obstacle = api.ErrorText(err)
+				continue
+			}
+			lost, isKnown, err = r.lostFiles(ctx, v.In(f))
+			if err != nil {
+				return nil, err
+			}
 		}
 		mustWait := len(lost) > 0 && hasSuspendedMount(shares)
 		if !isKnown || mustWait {
-			isComplete = false
+			result.Incomplete = true
 			continue
 		}
 		removals = append(removals, meta.RemoveForApps(f, lost, workspace.NewIDs())...)
 	}
-	return removals, isComplete, nil
+	return removals, nil
+}
+
+// readAgain brings up to date what is known of the content that f has lost. It fails if it cannot tell.
+func (r Resender) readAgain(ctx context.Context, f id.Folder) error {
+	if err := r.Stores.Recheck(ctx); err != nil {
+		return err
+	}
+	return r.Search.RetryBackups(ctx, f)
 }
 
 // hasSuspendedMount reports whether one of the shares is suspended, and is not a person's own folder. That person's

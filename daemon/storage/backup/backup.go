@@ -434,8 +434,8 @@ func (x *session) loop(ctx context.Context, wake chan struct{}, step func(contex
 }
 
 // checkRecords keeps the backup's keeper records true. It ends the session if another node has claimed them, and
-// resets the watermarks if the repository has lost data. It sends no request to the storage, so an outage cannot
-// delay it.
+// corrects the watermarks if the repository has lost data or got it back. It sends no request to the storage, so an
+// outage cannot delay it.
 func (x *session) checkRecords(ctx context.Context) error {
 	all, err := view(x.opts.Machine, foldersOf)
 	if err != nil {
@@ -443,6 +443,9 @@ func (x *session) checkRecords(ctx context.Context) error {
 	}
 	if slices.ContainsFunc(all, func(f folder) bool { return slices.ContainsFunc(f.Records(), x.backup.takenOver) }) {
 		x.end(errClaimed)
+	}
+	if x.repo.TakeReturned() {
+		x.catchUp()
 	}
 	generation := x.repo.Generation()
 	if p, _ := x.backup.state(); p.Generation == generation {

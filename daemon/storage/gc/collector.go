@@ -35,6 +35,12 @@ type Repairer interface {
 	PeerSummary() string
 }
 
+// Rechecker looks for lost content that has come back.
+type Rechecker interface {
+	// Recheck fails if a place that may have such content cannot be read.
+	Recheck(context.Context) error
+}
+
 // maxNamed limits the versions named in an error message.
 const maxNamed = 5
 
@@ -51,6 +57,7 @@ type Options struct {
 	Marker      *Marker
 	Pruner      *Pruner
 	Repairer    Repairer
+	Stores      Rechecker
 	Checkpoints *checkpoint.Store
 	ReadCache   *readcache.Cache
 	Connect     func(context.Context) // establishes which peers are online
@@ -80,6 +87,7 @@ type Collector struct {
 	marker      *Marker
 	pruner      *Pruner
 	repairer    Repairer
+	stores      Rechecker
 	checkpoints *checkpoint.Store
 	readCache   *readcache.Cache
 	connect     func(context.Context)
@@ -108,6 +116,7 @@ func New(o Options) *Collector {
 		marker:      o.Marker,
 		pruner:      o.Pruner,
 		repairer:    o.Repairer,
+		stores:      o.Stores,
 		checkpoints: o.Checkpoints,
 		readCache:   o.ReadCache,
 		connect:     o.Connect,
@@ -309,7 +318,12 @@ func (c *Collector) exemptRemoved(exempt liveset.Exemptions) (err error) {
 // exemptPrunable makes a dry run account for the revisions that a real run would prune first,
 // unless a checkpoint would hold them.
 func (c *Collector) exemptPrunable(ctx context.Context, request api.GCRequest, exempt liveset.Exemptions) error {
-	for f := range c.folders.Engines() {
+	folders, err := presentFolders(c.machine)
+	if err != nil {
+		return err
+	}
+	for _, present := range folders {
+		f := present.ID
 		if !request.Now && c.wouldHold(f) {
 			continue
 		}
@@ -365,6 +379,9 @@ func (c *Collector) checkPeerLeases(ctx context.Context) error {
 // collectAcceptingLoss repairs as many lost manifests as it can and collects without the rest.
 // It loops because a repaired manifest node may reference further lost ones.
 func (c *Collector) collectAcceptingLoss(ctx context.Context, lost []id.Digest, r api.GCRequest) (stats chunks.CollectStats, _ []id.Digest, err error) {
+	if err := c.stores.Recheck(ctx); err != nil {
+		return stats, nil, fmt.Errorf("nothing was discarded: %w", err)
+	}
 	for tried := make(map[id.Digest]bool); ; {
 		var miss []chunks.Lost
 		for _, d := range lost {

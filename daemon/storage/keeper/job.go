@@ -49,6 +49,8 @@ type job struct {
 	newVerdict, retryVerdict verdict
 	// refusedImport is true if some of the missing versions were left out for lack of room.
 	refusedImport bool
+	// recheckDue is true from the start of another attempt at lost versions until Target.Recheck has succeeded.
+	recheckDue bool
 	// err is why the last attempt failed. The next attempt clears it.
 	err     error
 	backoff backoff
@@ -134,6 +136,7 @@ func (j *job) tryAgain(now time.Time) {
 	j.backoff.cancel()
 	j.err = nil
 	j.retryMissing()
+	j.recheckDue = slices.ContainsFunc(j.retry, func(s command.Span) bool { return s.Lost })
 	j.retryVerdict = verdict{isRetry: true, trustedUntil: now.Add(refusalTime)}
 	j.handle(onRetry)
 }

@@ -3,6 +3,7 @@ package keeper
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -16,6 +17,23 @@ import (
 // CanAskAll reports whether every other member is online, and none has paused f.
 func (s *Service) CanAskAll(f id.Folder) bool {
 	return !slices.ContainsFunc(s.opts.Members.Nodes(), func(m id.Node) bool { return !s.opts.Peers.CanAsk(m, f) })
+}
+
+// RetryBackups has each backup of f try again to store the versions that it lacks, and waits until this node knows the
+// outcome. IsNowhere goes by the backups' records, which may otherwise be from before an object came back.
+func (s *Service) RetryBackups(ctx context.Context, f id.Folder) error {
+	for _, k := range s.replicationOf(f).Records() {
+		if !k.IsBackup() {
+			continue
+		}
+		// A backup looks for returned objects only if it knows of lost versions, which the first round may establish.
+		for range 2 {
+			if err := s.catchUpOn(ctx, k.Writer, f, s.opts.Machine.AppliedIndex()); err != nil {
+				return fmt.Errorf("look for the content in backup %s: %w", k.Name, err)
+			}
+		}
+	}
+	return s.opts.Quorum.Barrier(ctx)
 }
 
 // IsNowhere reports whether no backup holds c, and some part of c is neither on this node nor on any other member.

@@ -36,6 +36,9 @@ func (t nodeTarget) storedIn(ctx context.Context, f id.Folder) func(meta.Content
 	return func(c meta.Content) bool { return store.IsStored(ctx, workspace.FileOf(c.Content)) }
 }
 
+// Recheck has nothing to do, because the chunk store indexes a pack that has come back when it is opened.
+func (t nodeTarget) Recheck(context.Context) error { return nil }
+
 func (t nodeTarget) Commit(ctx context.Context, _ id.Folder, _ id.Revision) error {
 	return t.chunks.Sync(ctx)
 }

@@ -33,6 +33,8 @@ type Target interface {
 	// Store copies the manifests and chunks of a batch of versions, skipping what it already has.
 	// It returns the ascending indexes of the versions that no source could supply. It may buffer.
 	Store(ctx context.Context, f id.Folder, batch []meta.Content) (missing []int, err error)
+	// Recheck looks for lost content that has come back, before the versions that needed it are stored again.
+	Recheck(ctx context.Context) error
 	// Commit makes all that was stored for f durable. Every version up to revision upTo has been
 	// passed to Store. The watermark is proposed afterwards.
 	Commit(ctx context.Context, f id.Folder, upTo id.Revision) error

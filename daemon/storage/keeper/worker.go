@@ -341,6 +341,12 @@ func (w *worker) advance(ctx context.Context, j *job, o observation) time.Durati
 }
 
 func (w *worker) storeAndCommit(ctx context.Context, j *job, head id.Revision) (delay time.Duration, err error) {
+	if j.recheckDue {
+		if err := w.Target.Recheck(ctx); err != nil {
+			return 0, err
+		}
+		j.recheckDue = false
+	}
 	delay = never
 	if !j.served() {
 		delay, err = w.feeder.feed(ctx, j, head)

@@ -48,6 +48,7 @@ type index struct {
 	mu         sync.RWMutex
 	packs      map[packID]packRow
 	generation string
+	returned   bool // see Repository.TakeReturned
 }
 
 func objectKey(o Object) []byte { return append([]byte{keyObject[0], byte(o.Kind)}, o.ID[:]...) }
@@ -177,10 +178,10 @@ func (x *index) drop(p packID, lost bool) error {
 	return x.commit(b, lost)
 }
 
-// markCorrupt marks pack p as corrupt, and with it the objects in p that are not listed in intact. It reports
-// whether the damage needs attention: either the pack was not known to be corrupt, or some of the damaged objects
-// have not been uploaded again yet.
-func (x *index) markCorrupt(p packID, intact []entry) (affected bool, err error) {
+// recordCheck records whether pack p is damaged, and marks exactly those objects in p as corrupt that are not listed in
+// intact. It reports whether there is damage that needs attention: either the pack was not known to be corrupt, or some
+// of the damaged objects have not been uploaded again yet.
+func (x *index) recordCheck(p packID, intact []entry, isDamaged bool) (affected bool, err error) {
 	good := make(map[uint32]bool)
 	for _, e := range intact {
 		good[e.offset] = true
@@ -192,6 +193,7 @@ func (x *index) markCorrupt(p packID, intact []entry) (affected bool, err error)
 		return false, nil
 	}
 	b := x.db.NewBatch()
+	lost, returned := false, false
 	err = x.each(keyObject, func(k, v []byte) error {
 		var l location
 		if len(v) < len(p) || packID(v) != p {
@@ -200,23 +202,25 @@ func (x *index) markCorrupt(p packID, intact []entry) (affected bool, err error)
 		if _, err := binary.Decode(v, binary.LittleEndian, &l); err != nil {
 			return fmt.Errorf("decode index row %x: %w", k, err)
 		}
-		if good[l.Offset] {
+		isCorrupt := !good[l.Offset]
+		affected = affected || isCorrupt
+		if isCorrupt == l.Corrupt {
 			return nil
 		}
-		affected = true
-		if !l.Corrupt {
-			l.Corrupt = true
-			b.Set(k, encodeRow(l))
-		}
+		lost = lost || isCorrupt
+		returned = returned || !isCorrupt
+		l.Corrupt = isCorrupt
+		b.Set(k, encodeRow(l))
 		return nil
 	})
 	if err != nil {
 		b.Discard()
 		return false, err
 	}
-	lost := !b.Empty()
-	affected = affected || !row.Corrupt
-	row.Corrupt = true
+	isNewDamage := isDamaged && !row.Corrupt
+	affected = affected || isNewDamage
+	x.returned = x.returned || returned
+	row.Corrupt = isDamaged
 	x.packs[p] = row
 	b.Set(packKey(p), encodeRow(row))
 	return affected, x.commit(b, lost)

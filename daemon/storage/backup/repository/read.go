@@ -59,10 +59,11 @@ func (r *Repository) Get(ctx context.Context, want []Object, deliver func(i int,
 			if err != nil && !errors.Is(err, ErrCorrupt) {
 				return err
 			}
-			if !slices.ContainsFunc(all, func(w wanted) bool { return !found[w.i] && !w.Corrupt }) {
+			contradictsIndex := func(w wanted) bool { return found[w.i] == w.Corrupt }
+			if !slices.ContainsFunc(all, contradictsIndex) {
 				return nil
 			}
-			_, _, err = r.checkPack(ctx, p, new([]byte)) // find the full extent of the damage
+			_, _, err = r.checkPack(ctx, p, new([]byte)) // find the full extent of the damage, or of its repair
 			return err
 		})
 	}
@@ -210,15 +211,18 @@ func (r *Repository) readNode(ctx context.Context, o Object) (node chunks.Decode
 	return node, err
 }
 
-// checkPack downloads a pack into *buf, records any corruption and returns the intact entries. corrupt is true if
+// checkPack downloads a pack into *buf, records what is damaged and returns the intact entries. corrupt is true if
 // the pack is damaged, unless the damage was known and all affected objects have been uploaded again.
 func (r *Repository) checkPack(ctx context.Context, p packID, buf *[]byte) (intact []entry, corrupt bool, err error) {
 	row, ok := r.index.pack(p)
 	if !ok {
 		return nil, false, nil
 	}
-	if intact, err = r.client.download(ctx, p, row.Size, buf); errors.Is(err, ErrCorrupt) {
-		corrupt, err = r.index.markCorrupt(p, intact)
+	intact, err = r.client.download(ctx, p, row.Size, buf)
+	isDamaged := errors.Is(err, ErrCorrupt)
+	wasRepaired := err == nil && row.Corrupt && len(intact) == int(row.Records)
+	if isDamaged || wasRepaired {
+		corrupt, err = r.index.recordCheck(p, intact, isDamaged)
 	}
 	return intact, corrupt, err
 }

@@ -215,6 +215,18 @@ var errFalseListing = errors.New("the backup lists many packs that it does not h
 // refresh makes the index match the repository's listing, and returns the names of the packs and
 // snapshot objects that have disappeared or changed size. The caller must hold r.writing.
 func (r *Repository) refresh(ctx context.Context) (lost []string, err error) {
+	lost, err = r.listPacks(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	r.listed = r.now()
+	snapshots, err := r.checkSnapshot(ctx)
+	return append(lost, snapshots...), err
+}
+
+// listPacks is the part of refresh that concerns the packs. With keepAbsent, a pack that the listing lacks stays in the
+// index, so that reads go on trying it.
+func (r *Repository) listPacks(ctx context.Context, keepAbsent bool) (lost []string, err error) {
 	if err := r.uploader.flush(ctx); err != nil {
 		return nil, err
 	}
@@ -223,7 +235,11 @@ func (r *Repository) refresh(ctx context.Context) (lost []string, err error) {
 		return nil, fmt.Errorf("list packs: %w", err)
 	}
 	for p, row := range r.index.list() {
-		if size, ok := sizes[p.name()]; ok && size == row.Size {
+		size, isListed := sizes[p.name()]
+		if !isListed && keepAbsent {
+			continue
+		}
+		if isListed && size == row.Size {
 			if row.Records > 0 { // A pack without records is read again: its table may be readable now.
 				delete(sizes, p.name())
 			}
@@ -263,7 +279,5 @@ func (r *Repository) refresh(ctx context.Context) (lost []string, err error) {
 	if absent.Load() > maxAbsent {
 		return nil, errFalseListing
 	}
-	r.listed = r.now()
-	snapshots, err := r.checkSnapshot(ctx)
-	return append(lost, snapshots...), err
+	return lost, nil
 }

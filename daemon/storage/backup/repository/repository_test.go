@@ -48,7 +48,7 @@ func TestRepository(t *testing.T) {
 		"expiry": testExpiry, "used again": testUsedAgain, "clock behind": testClockBehind,
 		"around bad sector": testCollectAroundBadSector, "unreadable table": testUnreadableTable,
 		"unreadable manifest": testUnreadableManifest, "replaced metadata": testReplacedMetadata,
-		"invented packs": testInventedPacks, "lost packs": testLostPacks,
+		"invented packs": testInventedPacks, "lost packs": testLostPacks, "returned pack": testReturnedPack,
 		"new epoch": testNewEpoch, "used by other writer": testUsedByOtherWriter, "expire all": testExpireAll,
 		"flood": testFlood, "recovered from old": testRecoveredFromOld, "name without time": testNameWithoutTime,
 	} {

@@ -212,10 +212,12 @@ export function RemovePersonDialog({ name, label = name, changed }) {
 
 export function RestoredDialog() {
   async function tell() {
-    const { removed, incomplete } = await call("recover/restored", {});
+    const { removed, incomplete, obstacle } = await call("recover/restored", {});
     const sentences = ["The apps will send the files that the server lacks"];
     if (removed) sentences.unshift(`Removed ${count(removed, "lost file")}`);
-    if (incomplete) {
+    if (obstacle) {
+      sentences.push(`Files that seem lost were not removed: ${obstacle}`);
+    } else if (incomplete) {
       sentences.push("Some lost files may be left. Switch on all machines, resume what is paused, and do this again");
     }
     notify(sentences.join(". "));
