@@ -150,7 +150,7 @@ var (
 // Causes of a deliberate difference between the disk and the head revision.
 var (
 	MassDelete = define3("mass_delete", folder, count, total, Message{
-		Text:   "{count} of {total} files were deleted at once, so the deletions are held for approval",
+		Text:   "{count} of {total} files were deleted at once, so the deletions need approval",
 		Advice: "commit them with `lockstep folder allow {folder}`, or restore the files with `lockstep folder revert {folder}`",
 	})
 	DeletionHeld = define("deletion_held", Message{
