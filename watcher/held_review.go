@@ -48,11 +48,11 @@ type heldReview struct {
 	fs      vfs.FS
 	hostile bool
 
-	// dir is the directory that was visited last. The scopes have its rules, as they are on disk and as they are loaded.
-	dir            id.Path
-	hasDir         bool
-	dirInode       uint64
-	onDisk, loaded ignore.Scope
+	// dir is the directory that was visited last. onDisk has its rules, which the watcher may not have loaded yet.
+	dir      id.Path
+	hasDir   bool
+	dirInode uint64
+	onDisk   ignore.Scope
 
 	waiting, ended, missing []id.Path
 	// opened has the held directories that the folder has come to sync.
@@ -72,7 +72,6 @@ func (r *heldReview) enter(p id.Path) {
 	set := r.w.rulesAbove(r.fs, p, nil)
 	set.SetOnly(r.w.opts.Only)
 	r.onDisk = set.In(r.dir)
-	r.loaded = r.w.rules.scope(r.dir)
 }
 
 // visit examines the held path p, whose directory had the given inode number.
@@ -89,7 +88,7 @@ func (r *heldReview) visit(p id.Path, dirInode uint64) error {
 
 	// Only a shared rule ends a hold. A local one that names the path would not follow a rename of its directory.
 	rule := r.onDisk.Match(p, isDir)
-	if rule.IgnoredEverywhere() && r.loaded.Match(p, isDir).IgnoredEverywhere() {
+	if rule.IgnoredEverywhere() && r.isRuleLoaded(p, isDir) {
 		r.ended = append(r.ended, p)
 		return nil
 	}
@@ -117,6 +116,21 @@ func (r *heldReview) visit(p id.Path, dirInode uint64) error {
 		r.waiting = append(r.waiting, p)
 	}
 	return nil
+}
+
+// isRuleLoaded reports whether the watcher ignores p without its hold. The event for a new rule may still be on
+// its way, so the rule files above p are read again if necessary.
+func (r *heldReview) isRuleLoaded(p id.Path, isDir bool) bool {
+	if r.w.Rule(p, isDir).IgnoredEverywhere() {
+		return true
+	}
+	for dir := p; dir != ""; {
+		dir = dir.Dir()
+		if r.w.loadRules(r.fs, dir) {
+			r.w.RecheckTree(dir) // The event will find nothing changed, and so start no scan.
+		}
+	}
+	return r.w.Rule(p, isDir).IgnoredEverywhere()
 }
 
 // open replaces the hold of a directory that syncs now with holds of its entries.

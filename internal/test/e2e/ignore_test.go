@@ -65,7 +65,7 @@ func TestIgnoreRules(t *testing.T) {
 		t.Errorf("log: %q", r.Stdout)
 	}
 
-	writeFile(t, a, "b.c", []byte("b's own")) // Avoid a conflict when the file is tracked again.
+	must(t, os.Remove(treePath(a, "b.c"))) // Otherwise a would hold its copy, which would be in the way of b's.
 	must(t, os.Remove(treePath(b, ignore.Name)))
 	lockstep(t, ctx, b, 0, "wait", folderName, "--all")
 	checkExists(treePath(a, "src/b.o"), true)
