@@ -13,6 +13,7 @@ import { RestoredDialog } from "./people.js";
 import { joinAgainAdvice, quietRecoveryOffer, recoveryOffer } from "./recover.js";
 import { RollbackDialog } from "./restore.js";
 import { UndoDialog } from "./undo.js";
+import { unignoredRemedy } from "./unignored.js";
 
 /** @import { Status } from "../lib/status.js" */
 /** @typedef {Partial<Api.Text> & {actions?: Children, paths?: Api.BlockedPath[] | null, tone?: string}} Remedy */
@@ -188,6 +189,8 @@ function remedy(problem, status, hint = "") {
   if (folder?.share?.state === "stopped" && cause.code === folder.share.cause?.code) return {};
   const offer = cause.code === "no_quorum" && recoveryOffer(status);
   if (offer) return offer;
+  const question = cause.code === "paths_blocked" && folder && unignoredRemedy(folder);
+  if (question) return question;
   const detail = cause.cause?.code ?? "";
   const spaceLinks = status.folders.map(({ name }) => link(folderURL(name, "space"), `Space used by ${titleOf(name)}`));
   if (detail === "remote_full") {
