@@ -3,6 +3,7 @@ import { call } from "../lib/api.js";
 import { count, number } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { display, pathOf } from "../lib/path.js";
+import { areBack } from "../lib/plan.js";
 import { folderURL } from "../lib/router.js";
 import { titleOf } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
@@ -60,13 +61,29 @@ export function ApproveDialog({ name }) {
   <//>`;
 }
 
+/** @param {number} files */
+const skippedByRevert = (files) =>
+  `${count(files, "file")} cannot come back: deleted on another machine too, replaced by a newer file, or no longer in history`;
+
+/** @param {Api.FolderRevertResult} result */
+function announceRevert({ restored, pending = 0, skipped = 0 }) {
+  const sentences = [
+    restored === 0 && "The changes were reverted",
+    restored > pending && areBack(restored - pending),
+    pending > 0 && `This machine is still waiting for ${count(pending, "file")}`,
+    skipped > 0 && skippedByRevert(skipped),
+  ];
+  notify(`${sentences.filter(Boolean).join(". ")}.`);
+}
+
 /** @param {{name: string}} props */
 export function RevertDialog({ name }) {
   const preview = useLoad((signal) => call("folder/revert", { name, dry_run: true }, signal));
-  const revert = () => call("folder/revert", { name }).then(() => notify("The changes were reverted"));
+  const revert = () => call("folder/revert", { name }).then(announceRevert);
   /** @param {Api.FolderRevertResult} plan */
   const describe = (plan) =>
-    html`<p>This restores ${count(plan.restored, "item")} on this machine from history.</p>
+    html`<p>This brings back ${count(plan.restored, "file")} from history.</p>
+      ${plan.skipped && html`<p>${skippedByRevert(plan.skipped)}.</p>`}
       ${plan.displaced > 0 && html`<p>It moves ${count(plan.displaced, "local item")} to <code>.lockstep/reverted</code>.</p>`}`;
   return html`<${Dialog}
     title="Revert the changes in ${titleOf(name)}?"
