@@ -108,6 +108,7 @@ var ownFolderProbes = []probe{
 	apiProbe("rollback", onlyOwner, `{"target": {"folder": "$folder"}, "rev": {"kind": "head", "back": 1}}`),
 
 	apiProbe("share/link", onlyOwner, `{"target": {"folder": "$folder", "rel": "dir"}}`),
+	apiProbe("share/link", onlyOwner, `{"target": {"folder": "$folder", "rel": "dir"}, "dry_run": true}`),
 	apiProbe("share/link", onlyOwner, `{"target": {"folder": "$folder", "rel": "dir"}, "upload_only": true}`),
 	apiProbe("shares", onlyOwner, `{"folder": "$folder"}`),
 	apiProbe("shares", anyPerson, `{}`),
@@ -119,6 +120,7 @@ var ownFolderProbes = []probe{
 	apiProbe("share/set", nobody, `{"folder": "$folder", "name": "samira.spare", "resume": true}`),
 	apiProbe("device/rm", onlyOwner, `{"name": "samira.spare"}`),
 	apiProbe("alerts/dismiss", anyPerson, `{"ids": [1]}`),
+	{"sign-out", anyPerson, prober.signOut},
 	connectProbe("connect/show"),
 	connectProbe("connect/approve"),
 
@@ -197,6 +199,15 @@ func (p prober) beginUpload() httpAnswer {
 	encode := base64.StdEncoding.EncodeToString
 	metadata := fmt.Sprintf("Upload-Metadata: folder %s,path %s", encode([]byte(p.folder)), encode([]byte("uploaded")))
 	return p.api("POST", "uploads/", "", tusVersion, "Upload-Length: 10", metadata)
+}
+
+// signOut uses a new browser in place of one that works, which the later probes still need. It is kim's, so that
+// samira's shares stay as they are.
+func (p prober) signOut() httpAnswer {
+	if _, err := p.shares.Session(p.token); err == nil {
+		p.token = p.addBrowser("kim", "leaving")
+	}
+	return p.post("sign-out", `{}`)
 }
 
 // field makes a request that must work, and returns one text of the answer.

@@ -19,9 +19,13 @@ const attempts = 3
 // reading has an element during a lookup. Any user can make the tables large, and ask for many lookups at once.
 var reading = make(chan struct{}, 1)
 
-// IsStranger reports whether conn, which a loopback listener has accepted, comes from neither this user nor root.
-// It returns false on systems that cannot tell, which are all but Linux, and true if ctx ends while it waits.
+// IsStranger reports whether conn, an accepted TCP connection, comes from a user of this machine who is neither this
+// user nor root. It returns false for other machines and network namespaces, and on systems that cannot tell, which
+// are all but Linux. It returns true if ctx ends while it waits.
 func IsStranger(ctx context.Context, conn net.Conn) bool {
+	if isElsewhere(conn) {
+		return false
+	}
 	select {
 	case reading <- struct{}{}:
 		defer func() { <-reading }()
@@ -41,9 +45,29 @@ func IsStranger(ctx context.Context, conn net.Conn) bool {
 			return uid != "0" && uid != strconv.Itoa(os.Geteuid())
 		}
 	}
-	// Under WSL, the other end can be a program of Windows.
+	return !isWSL() // There, the other end can be a program of Windows.
+}
+
+func isWSL() bool {
 	release, _ := os.ReadFile("/proc/sys/kernel/osrelease")
-	return !strings.Contains(strings.ToLower(string(release)), "microsoft")
+	return strings.Contains(strings.ToLower(string(release)), "microsoft")
+}
+
+// isElsewhere reports whether conn is known to come from an address that this machine does not have. A socket's absence
+// from the tables would not prove that, because a local user can close the socket after sending a request.
+func isElsewhere(conn net.Conn) bool {
+	peer := conn.RemoteAddr().(*net.TCPAddr).IP
+	if peer.IsLoopback() || peer.Equal(conn.LocalAddr().(*net.TCPAddr).IP) {
+		return false
+	}
+	own, err := net.InterfaceAddrs()
+	if err != nil {
+		return false
+	}
+	return !slices.ContainsFunc(own, func(address net.Addr) bool {
+		subnet, ok := address.(*net.IPNet)
+		return ok && subnet.IP.Equal(peer)
+	})
 }
 
 // owner returns the user ID of a socket in table, or "".

@@ -54,3 +54,21 @@ func TestAbandonedLookupsDoNotPileUp(t *testing.T) {
 		t.Error("the tables were read during another lookup, for a caller that has gone")
 	}
 }
+
+// connFrom claims to come from an address at which no socket of this machine is.
+type connFrom struct {
+	net.Conn
+	peer string
+}
+
+func (c connFrom) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.peer), Port: 1} }
+
+func TestOnlyOtherMachinesNeedNoSocketHere(t *testing.T) {
+	conn := ownConn(t)
+	if IsStranger(t.Context(), connFrom{conn, "203.0.113.9"}) {
+		t.Error("another machine, or the host of a container, counts as a user of this one")
+	}
+	if !IsStranger(t.Context(), connFrom{conn, "127.0.0.9"}) && !isWSL() {
+		t.Error("a user who has closed the socket is trusted")
+	}
+}

@@ -73,7 +73,7 @@ const (
 // Advice and descriptions of the HTTP servers.
 const (
 	HintSignIn    = "run `lockstep ui` to sign in"
-	HintLoginURL  = "open the URL from `lockstep ui --print`"
+	HintUIUser    = "open it, or the SSH tunnel, as that user; behind a reverse proxy, run `lockstep config set ui_url URL`"
 	HintUIAddress = "use the address from `lockstep ui`; behind a reverse proxy, run `lockstep config set ui_url URL`"
 	HintRestart   = "if you have upgraded Lockstep, restart the daemon with `lockstep restart`"
 	HelpToken     = "The token from `lockstep ui --json`."

@@ -38,12 +38,12 @@ func (s *Service) LinksOf(makers []command.ShareID) (api.Shares, error) {
 	return s.list(func(share cluster.NamedShare) bool { return slices.Contains(makers, share.Maker) })
 }
 
-// ChangeOwn revokes or resumes a link, or revokes the device by itself. cmd is a ShareRevoke, or a ShareSet that only
-// resumes. The caller has checked that a link is the device's or its person's.
+// ChangeOwn revokes or resumes a link, or revokes the device by itself. cmd is a ShareRevoke, a DeviceRevoke, or a
+// ShareSet that only resumes. The caller has checked that its subject is the device's or its person's.
 func (s *Service) ChangeOwn(ctx context.Context, by meta.Share, cmd command.ShareCmd) ([]api.SiteWarning, error) {
 	cmd.By = by.ID
 	changed, err := s.commit(ctx, "change share", cmd)
-	if err != nil || cmd.Op != command.ShareRevoke {
+	if err != nil || cmd.Op == command.ShareSet {
 		return nil, err
 	}
 	return s.opts.Revocations.Await(ctx, changed), nil

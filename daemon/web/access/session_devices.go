@@ -90,6 +90,23 @@ func (s *Session) AddApp(ctx context.Context, name string, password id.Digest) e
 	return nil
 }
 
+// SignOut revokes the session's device. A person's links stay, and those of a device without a person end. It does
+// nothing for a login, whose token is its password. It fails like Do, and the token may then stay valid.
+func (s *Session) SignOut(ctx context.Context) ([]api.SiteWarning, error) {
+	if !s.isDevice() {
+		return nil, nil
+	}
+	revocation := command.ShareCmd{Op: command.DeviceRevoke, ID: s.id}
+	if s.isPersonal() {
+		revocation.Op = command.ShareRevoke
+	}
+	warnings, err := s.shares.handlers.Admin().ChangeOwn(ctx, s.credential, revocation)
+	if err != nil {
+		return nil, s.shares.explain("sign out", err)
+	}
+	return withoutHints(warnings), nil
+}
+
 func (o deviceOperations) remove(ctx context.Context, r api.DeviceRemoveRequest) (api.RemovedDevice, error) {
 	by, err := o.requester()
 	if err != nil {

@@ -41,3 +41,10 @@ func (v Visit) InTurn(ctx context.Context, session *access.Session, work Activit
 	connlimit.Keep(ctx, connlimit.Holder{Credential: string(share[:]), From: v.from.client, HasEnded: session.HasEnded})
 	return v.server.turns.run(ctx, []queueKey{{activity: work, share: share}}, answer)
 }
+
+// Outlast keeps the connection open even if session ends. It is for a request that ends the session itself, and whose
+// answer would otherwise be lost.
+func (v Visit) Outlast(ctx context.Context, session *access.Session) {
+	share := session.ID()
+	connlimit.Keep(ctx, connlimit.Holder{Credential: string(share[:]), From: v.from.client})
+}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
@@ -42,8 +43,8 @@ func (callersNode) Do(ctx context.Context, c *api.Call) error { return callerOf(
 type door interface {
 	// admit checks the request's bearer token.
 	admit(w http.ResponseWriter, r *http.Request, next http.HandlerFunc)
-	// readmit is for a request with an authentic ticket that was issued to owner.
-	readmit(w http.ResponseWriter, r *http.Request, owner string, next http.HandlerFunc)
+	// readmit is for a request with an authentic ticket that was issued to owner at the given time.
+	readmit(w http.ResponseWriter, r *http.Request, owner string, issued time.Time, next http.HandlerFunc)
 	// refuseTicket returns the answer to any other ticket.
 	refuseTicket(context.Context) error
 	// signer returns the current key for tickets.
@@ -94,7 +95,7 @@ func (b revocableBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (d adminDoor) readmit(w http.ResponseWriter, r *http.Request, _ string, next http.HandlerFunc) {
+func (d adminDoor) readmit(w http.ResponseWriter, r *http.Request, _ string, _ time.Time, next http.HandlerFunc) {
 	connlimit.Keep(r.Context(), connlimit.Holder{Credential: r.PathValue("ticket")})
 	next(w, r.WithContext(withCaller(r.Context(), caller{Node: d.node})))
 }

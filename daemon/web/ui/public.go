@@ -8,6 +8,8 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -36,7 +38,7 @@ func NewPublic(shares *access.Shares) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", serveStatic)
 	// The key is never stored, so a restart ends all tickets.
-	entry := publicDoor{shares: shares, key: signer(rand.Text())}
+	entry := publicDoor{shares: shares, key: signer(rand.Text()), signOuts: &sync.Map{}}
 	registerPublic(mux, entry)
 	registerUploads(mux, entry, shares.Uploads())
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -82,6 +84,9 @@ func unmarshalLimited(data []byte, v any) error {
 type publicDoor struct {
 	shares *access.Shares
 	key    signer
+	// signOuts has the time.Time at which each owner last signed out. A login outlasts that, but the tickets in the
+	// browser's list of downloads must not.
+	signOuts *sync.Map
 }
 
 func (d publicDoor) signer() signer { return d.key }
@@ -96,7 +101,11 @@ func (d publicDoor) admit(w http.ResponseWriter, r *http.Request, next http.Hand
 	serveSession(w, r, session, next)
 }
 
-func (d publicDoor) readmit(w http.ResponseWriter, r *http.Request, owner string, next http.HandlerFunc) {
+func (d publicDoor) readmit(w http.ResponseWriter, r *http.Request, owner string, issued time.Time, next http.HandlerFunc) {
+	if signedOut, ok := d.signOuts.Load(owner); ok && issued.Before(signedOut.(time.Time)) {
+		errBadTicket.write(w)
+		return
+	}
 	session, err := d.shares.Resume(owner)
 	if err != nil {
 		errBadTicket.write(w)
@@ -166,6 +175,14 @@ func (d publicDoor) pair(ctx context.Context, r pairRequest) (pairResponse, erro
 		return pairResponse{}, refusal(ctx, err, "this code is wrong, has expired or was already used")
 	}
 	return pairResponse{Token: token, Name: name}, nil
+}
+
+func (d publicDoor) signOut(ctx context.Context, _ emptyRequest) (signOutResponse, error) {
+	session := callerOf(ctx).Node.(*access.Session)
+	d.signOuts.Store(session.Owner(), time.Now())
+	gateway.VisitOf(ctx).Outlast(ctx, session)
+	warnings, err := session.SignOut(ctx)
+	return signOutResponse{Warnings: warnings}, err
 }
 
 func (publicDoor) session(ctx context.Context, _ emptyRequest) (sessionResponse, error) {

@@ -16,7 +16,7 @@ func TestPublicRoutes(t *testing.T) {
 		wantOpen    = "content/{ticket} login pair site zip/{ticket}"
 		wantGuarded = "alerts/dismiss browse change compare connect/approve connect/show device/add device/rm devices " +
 			"find link log move photos/days photos/list qr recent rollback session share/link share/rm share/set shares show " +
-			"taken thumbnail undelete undo upload-check uploads/ zip-link"
+			"sign-out taken thumbnail undelete undo upload-check uploads/ zip-link"
 	)
 	var open, guarded []string
 	paths := registerPublic(http.NewServeMux(), publicDoor{}).Paths

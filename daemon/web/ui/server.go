@@ -191,9 +191,6 @@ func (s *Server) Address() string { return s.addr.String() }
 // Uploads returns the store of the administrator's unfinished uploads.
 func (s *Server) Uploads() *resumable.Store { return s.uploads }
 
-// localConnKey finds a request's net.Conn in its context, if browsers connect from this machine without a proxy.
-type localConnKey struct{}
-
 // Run serves requests until ctx is done. It returns an error only if the listener fails.
 func (s *Server) Run(ctx context.Context) error {
 	mux := http.NewServeMux()
@@ -203,9 +200,7 @@ func (s *Server) Run(ctx context.Context) error {
 	registerUploads(mux, adminDoor{s.auth, s.node}, s.uploads)
 	connections := connlimit.New(maxConnections, maxConnections)
 	accept := func(ctx context.Context, conn net.Conn) context.Context {
-		if s.addr.IP.IsLoopback() && s.public.Host == "" && !s.IsOnNetwork() {
-			ctx = context.WithValue(ctx, localConnKey{}, conn)
-		}
+		ctx = context.WithValue(ctx, peerKey{}, &peer{conn: conn})
 		if s.IsOnNetwork() {
 			ctx = context.WithValue(ctx, networkConnKey{}, conn)
 		}
@@ -248,7 +243,7 @@ func (s *Server) Login(_ context.Context, r api.UILoginRequest) (api.UILogin, er
 	}, nil
 }
 
-// protect sets the security headers and rejects requests that other websites cause.
+// protect sets the security headers and rejects requests from other websites and from other users of this machine.
 func (s *Server) protect(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -269,6 +264,8 @@ func (s *Server) protect(next http.Handler) http.Handler {
 			newError(http.StatusForbidden, "this host name is not allowed", render.HintUIAddress).write(w)
 		case !s.allowsOrigin(r):
 			newError(http.StatusForbidden, "requests from other origins are not allowed", render.HintUIAddress).write(w)
+		case s.isFromOtherUser(r):
+			s.otherUserError().write(w)
 		default:
 			next.ServeHTTP(w, r)
 		}

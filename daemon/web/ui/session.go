@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"hash/fnv"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
-	"github.com/lockstep-sync/lockstep/internal/sockowner"
 	"github.com/lockstep-sync/lockstep/internal/spelling/offer"
 )
 
@@ -89,29 +87,29 @@ type pairResponse struct {
 	Name  string `json:"name"`
 }
 
+type signOutResponse struct {
+	Warnings []api.SiteWarning `json:"warnings,omitempty" doc:"Set if a machine may still accept the token."`
+}
+
 // accounts has the operations that each listener implements in its own way.
 type accounts interface {
 	login(context.Context, loginRequest) (loginResponse, error)
 	pair(context.Context, pairRequest) (pairResponse, error)
 	session(context.Context, emptyRequest) (sessionResponse, error)
+	signOut(context.Context, emptyRequest) (signOutResponse, error)
 }
 
-// registerSite adds the operations by which the page finds out where it runs, and signs in.
+// registerSite adds the operations by which the page finds out where it runs, and signs in and out.
 func registerSite(web huma.API, site siteResponse, a accounts) {
 	describe := func(context.Context, emptyRequest) (siteResponse, error) { return site, nil }
 	post(web, "site", "Find out whether this is the public site", describe, withoutToken)
 	post(web, "login", "Exchange a one-time code, or a login's name and password, for a token", a.login, withoutToken)
 	post(web, "pair", "Exchange a pairing code for a device's token, on the public site", a.pair, withoutToken)
 	post(web, "session", "Describe the caller and its folders", a.session)
+	post(web, "sign-out", "End the caller's download links, and its token unless that is a login's password", a.signOut)
 }
 
-func (h handlers) login(ctx context.Context, r loginRequest) (loginResponse, error) {
-	// Other users can read the code on the browser's command line, and be faster than the browser.
-	conn, isLocal := ctx.Value(localConnKey{}).(net.Conn)
-	if isLocal && sockowner.IsStranger(ctx, conn) {
-		return loginResponse{}, newError(http.StatusUnauthorized,
-			"this login link works only for the user who runs Lockstep", render.HintLoginURL)
-	}
+func (h handlers) login(_ context.Context, r loginRequest) (loginResponse, error) {
 	if token := h.auth.redeem(r.Code); token != "" {
 		return loginResponse{token}, nil
 	}
@@ -130,6 +128,12 @@ func (h handlers) signInHint() string {
 func (h handlers) signOutOthers(context.Context, emptyRequest) (loginResponse, error) {
 	token, _, err := h.auth.issue(true, 0) // Nobody needs the code.
 	return loginResponse{token}, err
+}
+
+// signOut signs every browser out, because they all have the same token. Replacing that also ends the tickets.
+func (h handlers) signOut(ctx context.Context, r emptyRequest) (signOutResponse, error) {
+	_, err := h.signOutOthers(ctx, r)
+	return signOutResponse{}, err
 }
 
 func (handlers) pair(context.Context, pairRequest) (pairResponse, error) {

@@ -26,14 +26,14 @@ type signer string
 
 // ticket is a value that a client holds for the server, and can read but not change.
 type ticket[T any] struct {
-	Owner   string `json:"owner,omitempty"`
-	Expires int64  `json:"expires"` // in Unix seconds
-	Value   T      `json:"value"`
+	Owner  string    `json:"owner,omitempty"`
+	Issued time.Time `json:"issued"`
+	Value  T         `json:"value"`
 }
 
 // sign returns a URL-safe ticket, MAC.DATA, that is valid for ticketLifetime.
 func sign[T any](key signer, owner string, value T) (string, error) {
-	data, err := json.Marshal(ticket[T]{owner, time.Now().Add(ticketLifetime).Unix(), value})
+	data, err := json.Marshal(ticket[T]{owner, time.Now().UTC(), value})
 	if err != nil {
 		return "", fmt.Errorf("encode a ticket: %w", err)
 	}
@@ -54,7 +54,7 @@ func verify[T any](key signer, text string) (t ticket[T], ok bool) {
 	if err := json.Unmarshal(data, &t); err != nil {
 		return t, false
 	}
-	return t, time.Now().Unix() <= t.Expires
+	return t, time.Since(t.Issued) <= ticketLifetime
 }
 
 // mac covers the name of T, so that a ticket serves only the purpose for which it was issued.
@@ -86,7 +86,7 @@ func getSigned[T any](
 		}
 		return &huma.StreamResponse{Body: func(c huma.Context) {
 			r, w := humago.Unwrap(c)
-			entry.readmit(w, r, t.Owner, func(w http.ResponseWriter, r *http.Request) {
+			entry.readmit(w, r, t.Owner, t.Issued, func(w http.ResponseWriter, r *http.Request) {
 				if err := serve(w, r, t.Value); err != nil {
 					toAPIError(err).write(w)
 				}

@@ -34,6 +34,9 @@ func TestUploadNeedsConsent(t *testing.T) {
 	mux := http.NewServeMux()
 	registerAPI(mux, handlers{node: node, auth: auth})
 	handler := (&Server{addr: &net.TCPAddr{}, public: &url.URL{}}).protect(mux)
+	owner := &peer{}
+	owner.isTrusted.Store(true)
+	ctx := context.WithValue(t.Context(), peerKey{}, owner)
 
 	for _, c := range []struct {
 		query, token, origin string
@@ -45,7 +48,7 @@ func TestUploadNeedsConsent(t *testing.T) {
 		{token: token, want: 204},
 		{token: token, query: "&replace=02", want: 204},
 	} {
-		r := httptest.NewRequest("POST", "http://localhost"+apiPrefix+"upload?folder=docs&path=a%2B%ff"+c.query, strings.NewReader("data"))
+		r := httptest.NewRequestWithContext(ctx, "POST", "http://localhost"+apiPrefix+"upload?folder=docs&path=a%2B%ff"+c.query, strings.NewReader("data"))
 		r.Header.Set("Authorization", "Bearer "+c.token)
 		r.Header.Set("Origin", c.origin)
 		w := httptest.NewRecorder()

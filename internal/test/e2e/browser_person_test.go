@@ -203,7 +203,7 @@ func TestBrowserPersonLooksAfterThemselves(t *testing.T) {
 	phone.seeNo("computer")
 
 	phone.goTo("Devices")
-	phone.click("Remove phone", "Remove and sign out")
+	phone.click("Remove phone", "Sign out")
 	phone.see("Pairing code")
 	phone.seeNo("Your access has ended")
 

@@ -1,11 +1,7 @@
 // The frame around every page: navigation, the choice of page, and the state of the connection.
-import { signOut } from "../lib/api.js";
-import { countAllDrafts, discardAllDrafts } from "../lib/drafts.js";
-import { count } from "../lib/format.js";
 import { Store, useStore } from "../lib/hooks.js";
 import { folderURL, route } from "../lib/router.js";
 import { admin, followSession, inContainer, openableFolders, outage, session, titleOf } from "../lib/session.js";
-import { forgetTransfers } from "../lib/transfer.js";
 import { html, useEffect, useLayoutEffect, useRef, useState } from "../lib/view.js";
 import { Connect } from "../pages/connect.js";
 import { Folder } from "../pages/folder.js";
@@ -14,9 +10,10 @@ import { OwnDevices } from "../pages/owndevices.js";
 import { photoFolders, Photos } from "../pages/photos.js";
 import { Search } from "../pages/search.js";
 import { Shared } from "../pages/shared.js";
-import { Dialog, openDialog, Overlays } from "./actions.js";
+import { openDialog, Overlays } from "./actions.js";
 import { Card, Empty, Icon, Loading, Notice, PageHeader, Sentence } from "./basic.js";
 import { InstallButton } from "./install.js";
+import { SignOutDialog } from "./signout.js";
 import { UploadTray } from "./upload.js";
 
 /** @import { Session } from "../lib/session.js" */
@@ -148,31 +145,6 @@ function Sidebar({ user }) {
       </div>
     </div>
   </header>`;
-}
-
-/** forgetWork removes what the next user of this browser must not find. Show a DraftWarning first. */
-export function forgetWork() {
-  discardAllDrafts();
-  forgetTransfers();
-}
-
-/** @param {{action: string}} props */
-export function DraftWarning({ action }) {
-  const drafts = countAllDrafts();
-  return drafts > 0 && html`<p>${action} discards your unsaved changes to ${count(drafts, "file")}.</p>`;
-}
-
-function SignOutDialog() {
-  function leave() {
-    forgetWork();
-    location.replace("#/");
-    signOut();
-  }
-  return html`<${Dialog} title="Sign out?" submit="Sign out" action=${leave}>
-    ${session.value?.kind === "device" && html`<p>To see your files here again, you will need a new pairing code.</p>`}
-    ${session.value?.person && html`<p>Get one under Devices on another of your devices, or ask whoever runs your server.</p>`}
-    <${DraftWarning} action="This" />
-  <//>`;
 }
 
 const theme = new Store("auto");

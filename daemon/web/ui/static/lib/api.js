@@ -8,7 +8,8 @@ const endedKey = `lockstep-ended:${location.pathname}`;
 export const token = new Store(localStorage.getItem(tokenKey));
 addEventListener("storage", () => token.set(localStorage.getItem(tokenKey)));
 
-let isReplacingToken = false;
+// While this page ends or replaces its token, a poll may be refused before the answer arrives. That is no news.
+let isEndingToken = false;
 
 /**
  * call sends an API request. It throws an Error with the HTTP status, code, hint and paths of the API's error.
@@ -31,9 +32,9 @@ export async function call(operation, request, signal, bearer = token.value) {
   } catch (cause) {
     throw new Error("Lockstep cannot be reached", { cause });
   }
-  if (response.status === 401 && bearer && bearer === token.value && !isReplacingToken) {
+  if (response.status === 401 && bearer && bearer === token.value && !isEndingToken) {
     localStorage.setItem(endedKey, bearer);
-    signOut();
+    forgetToken();
   }
   if (!response.ok) throw Object.assign(new Error(), body, { status: response.status });
   return body;
@@ -69,12 +70,29 @@ export function keepToken(accepted) {
 
 /** replaceToken signs out every browser but this one. */
 export async function replaceToken() {
-  // A poll with the old token may be refused before the new one arrives. That must not sign this browser out.
-  isReplacingToken = true;
+  isEndingToken = true;
   try {
     keepToken((await call("sign-out-others")).token);
   } finally {
-    isReplacingToken = false;
+    isEndingToken = false;
+  }
+}
+
+/**
+ * endToken has the server refuse the token from now on, and returns its warnings. Call forgetToken afterwards.
+ * @returns {Promise<Api.SiteWarning[]>}
+ */
+export async function endToken() {
+  isEndingToken = true;
+  try {
+    return (await call("sign-out", {}, AbortSignal.timeout(30_000))).warnings ?? [];
+  } catch (error) {
+    // An earlier attempt may have worked, although its answer was lost. A paused token could be resumed.
+    const { status, cause } = /** @type {Failure} */ (error);
+    if (status === 401 && cause?.code !== "owner_suspended") return [];
+    throw error;
+  } finally {
+    isEndingToken = false;
   }
 }
 
@@ -82,7 +100,7 @@ export async function replaceToken() {
 export const refusedToken = () => localStorage.getItem(endedKey);
 export const forgetRefusedToken = () => localStorage.removeItem(endedKey);
 
-export function signOut() {
+export function forgetToken() {
   localStorage.removeItem(tokenKey);
   token.set(null);
 }

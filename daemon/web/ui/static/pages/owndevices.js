@@ -7,8 +7,8 @@ import { Command } from "../components/command.js";
 import { EarlierDevices, lossReported } from "../components/earlier.js";
 import { QRCode } from "../components/qr.js";
 import { reportRevoked, unawareNotice } from "../components/revoked.js";
-import { DraftWarning, forgetWork } from "../components/shell.js";
-import { call, signOut } from "../lib/api.js";
+import { SignOutDialog } from "../components/signout.js";
+import { call } from "../lib/api.js";
 import { ago, briefTime, clock } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { browserIcon, deviceTitle } from "../lib/person.js";
@@ -79,7 +79,7 @@ function DeviceRow({ device, all }) {
   const { app, current, pair_by } = device;
   const title = deviceTitle(device);
   const isPaused = device.state === "suspended";
-  const remove = () => openDialog(current ? RemoveThisDialog : RemoveDialog, { device, all });
+  const remove = () => (current ? openDialog(SignOutDialog) : openDialog(RemoveDialog, { device, all }));
   return html`<li>
     <span class="tile ${current ? "info" : "neutral"}"
       ><${Icon} name=${app ? "hard-drive" : browserIcon(device)}
@@ -97,21 +97,6 @@ function DeviceRow({ device, all }) {
     </div>
     <button aria-label="Remove ${title}" onClick=${remove}>Remove</button>
   </li>`;
-}
-
-/** @param {{device: Api.Device, all: Api.Device[]}} props */
-function RemoveThisDialog({ device }) {
-  async function remove() {
-    await call("device/rm", { name: device.name });
-    forgetWork();
-    location.replace("#/");
-    signOut();
-  }
-  return html`<${Dialog} title="Remove this device?" submit="Remove and sign out" danger action=${remove}>
-    <p>Your files and links stay. To see them here again, you will need a new code.</p>
-    <p>Get one on another of your devices, or ask whoever runs your server.</p>
-    <${DraftWarning} action="This" />
-  <//>`;
 }
 
 /** @param {{device: Api.Device, all: Api.Device[]}} props */

@@ -3,7 +3,8 @@ import { Form } from "../components/actions.js";
 import { Card, Field, Notice } from "../components/basic.js";
 import { Command } from "../components/command.js";
 import { mustInstallFirst } from "../components/install.js";
-import { Doorway, DraftWarning, forgetWork } from "../components/shell.js";
+import { Doorway } from "../components/shell.js";
+import { DraftWarning, endReplacedToken, forgetWork } from "../components/signout.js";
 import { call, keepToken, token } from "../lib/api.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { route } from "../lib/router.js";
@@ -15,10 +16,12 @@ const codeIn = (text) => text.replace(/^.*#pair=/s, "").trim();
 /** @param {string} text */
 async function redeem(text) {
   const paired = await call("pair", { code: codeIn(text) }, undefined, "");
-  if (token.value) forgetWork();
+  const replaced = token.value;
+  if (replaced) forgetWork();
   keepToken(paired.token);
   // A code that was typed leaves the user on the page that they came for, such as an app's request to connect.
   if (location.hash.startsWith("#pair=")) location.replace("#/");
+  if (replaced) await endReplacedToken(replaced);
 }
 
 /**
@@ -46,10 +49,11 @@ export function Pair({ link }) {
 }
 
 function AlreadySignedIn() {
-  const name = useLoad((signal) => call("session", {}, signal)).data?.name;
+  const { name, kind, person } = useLoad((signal) => call("session", {}, signal)).data ?? {};
+  const links = kind === "device" && !person ? ", and ends the links that were made here" : "";
   return html`<${Notice} tone="warn">
     <strong>You are already signed in${name && ` as ${name}`}</strong>
-    <p>Pairing replaces that. Continue only if you made this code yourself.</p>
+    <p>Pairing signs you out${links}. Continue only if you made this code yourself.</p>
     <${DraftWarning} action="Pairing" />
   <//>`;
 }

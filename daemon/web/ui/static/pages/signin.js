@@ -1,7 +1,8 @@
 // Signing in: the administrator with a link, and a visitor of the public site with a password or a pairing code.
 import { Form } from "../components/actions.js";
 import { Card, ErrorNotice, Field, Loaded, Notice } from "../components/basic.js";
-import { Doorway, DraftWarning, forgetWork } from "../components/shell.js";
+import { Doorway } from "../components/shell.js";
+import { DraftWarning, forgetWork, SignOutCaveats } from "../components/signout.js";
 import { call, forgetRefusedToken, keepToken, refusedToken, signIn } from "../lib/api.js";
 import { Store, useAction, useLoad, useStore } from "../lib/hooks.js";
 import { inContainer, site } from "../lib/session.js";
@@ -38,6 +39,7 @@ export function AdminSignIn() {
     return signIn(text);
   }
   return html`<${Doorway}>
+    <${SignOutCaveats} />
     <${Card}>
       <${Form} submit="Sign in" action=${submit}>
         <h1>Sign in</h1>
@@ -64,6 +66,7 @@ export function PublicSignIn() {
     setRefused(null);
   }
   return html`<${Doorway}>
+    <${SignOutCaveats} />
     ${refused ? html`<${Refused} bearer=${refused} forget=${forget} />` : html`<${SignInForms} />`}
   <//>`;
 }
