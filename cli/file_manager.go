@@ -232,6 +232,15 @@ func (m *menuAction) undo(ctx context.Context) (outcome, error) {
 }
 
 func (m *menuAction) makeLink(ctx context.Context) (outcome, error) {
+	preview, err := api.OpShareLink.Call(ctx, m.svc, api.ShareLinkRequest{Target: m.target, DryRun: true})
+	if err != nil {
+		return noDialog, err
+	}
+	if !preview.File {
+		if agreed, err := m.ask(ctx, "Make the link", explainExtent(m.name(), preview)); !agreed {
+			return noDialog, err
+		}
+	}
 	link, err := api.OpShareLink.Call(ctx, m.svc, api.ShareLinkRequest{Target: m.target})
 	if err != nil {
 		return noDialog, err

@@ -53,3 +53,27 @@ func TestMenuUndoShowsSentencesAndButtons(t *testing.T) {
 		}
 	}
 }
+
+func TestMenuAsksBeforeLinkingADirectory(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ isFile, agrees bool }{{false, false}, {false, true}, {true, false}} {
+		svc := api.Handlers{}
+		made := false
+		api.OpShareLink.Handle(svc, func(_ context.Context, r api.ShareLinkRequest) (api.ShareLink, error) {
+			made = made || !r.DryRun
+			return api.ShareLink{File: c.isFile, Shows: &api.LinkContent{Files: 324, Bytes: 500}}, nil
+		})
+		dialogs := &scriptedDialogs{agrees: c.agrees}
+		action := &menuAction{dialogs: dialogs, svc: svc, path: "/docs/trip"}
+		action.startWorking(t.Context())
+		_, err := action.makeLink(t.Context())
+		action.stopWorking()
+		var want []string
+		if !c.isFile {
+			want = []string{"Anyone with this link can see all of “trip”: 324 files (500 B). [Make the link]"}
+		}
+		if err != nil || made != (c.isFile || c.agrees) || !slices.Equal(dialogs.shown, want) {
+			t.Errorf("%+v: made a link: %v, after %q, with the error %v", c, made, dialogs.shown, err)
+		}
+	}
+}

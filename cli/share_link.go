@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -28,7 +29,8 @@ The link follows PATH through edits and renames. With @REV, it always shows that
 revision, which is then kept in history until the link ends.
 
 Inside a directory, names that start with a dot, such as .git and .env, stay
-hidden. To send such a file, make a link to the file itself.
+hidden. To send such a file, make a link to the file itself. On a terminal, you
+are told how many files a link to a directory would show, and are asked first.
 
 With --upload-only, the page shows nothing, and adds the files that it receives
 to the directory PATH, which is created if necessary. It never replaces a file,
@@ -57,6 +59,7 @@ and accepts 10 GiB in all unless you give --quota.
 	f.StringVar(&limits.quota, "quota", "",
 		"with --upload-only, accept `SIZE` in all: 500MiB, 5GiB or none (default 10GiB)")
 	f.StringVar(&r.Name, "name", "", "call the link `NAME` in lists and in history")
+	f.BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask before making a link to a directory")
 	return cmd
 }
 
@@ -79,6 +82,9 @@ func runShareLink(ctx context.Context, a *app, r api.ShareLinkRequest, limits sh
 	if err != nil {
 		return err
 	}
+	if err := confirmLink(ctx, a, svc, r); err != nil {
+		return err
+	}
 	link, err := api.OpShareLink.Call(ctx, svc, r)
 	if err != nil {
 		return err
@@ -90,6 +96,31 @@ func runShareLink(ctx context.Context, a *app, r api.ShareLinkRequest, limits sh
 	fmt.Fprint(a.out.Stderr, drawQR(link.URL, a.out.UsesColour(a.out.Stderr)), explainLink(link, titles))
 	_, err = fmt.Fprintln(a.out.Stdout, link.URL)
 	return err
+}
+
+// confirmLink asks on a terminal before r shows a whole directory.
+func confirmLink(ctx context.Context, a *app, svc api.Service, r api.ShareLinkRequest) error {
+	if r.UploadOnly || !a.prompt.ShouldAsk() {
+		return nil
+	}
+	r.DryRun = true
+	preview, err := api.OpShareLink.Call(ctx, svc, r)
+	if err != nil || preview.File {
+		return err
+	}
+	name := strings.TrimPrefix(linkTarget(preview.Guest, titlesOf(ctx, svc)), "all of ")
+	fmt.Fprintln(a.out.Stderr, explainExtent(name, preview))
+	return a.prompt.Confirm(ctx, "Make the link?", errors.New("no link was made"))
+}
+
+// explainExtent says how much a link to the directory called name would show, given the result of its dry run.
+func explainExtent(name string, preview api.ShareLink) string {
+	what := "all of " + name
+	if preview.Shows.Private && preview.Path == "" {
+		what = "the whole private folder " + name
+	}
+	files := output.Plural(preview.Shows.Files, "file", "files")
+	return fmt.Sprintf("Anyone with this link can see %s: %s (%s).", what, files, output.Size(preview.Shows.Bytes))
 }
 
 // linkTarget names the file or directory of a link.

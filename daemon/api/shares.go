@@ -170,6 +170,16 @@ type ShareLinkRequest struct {
 	// Quota limits such a link, in bytes. It and NoQuota exclude each other. The default is DefaultLinkQuota.
 	Quota   int64 `json:"quota,omitempty"`
 	NoQuota bool  `json:"no_quota,omitempty"`
+	// DryRun makes no link. The result has only Folder, Path, File and Shows.
+	DryRun bool `json:"dry_run,omitempty"`
+}
+
+// LinkContent says how much a link shows. It leaves out what stays hidden from a link.
+type LinkContent struct {
+	Files uint64 `json:"files"`
+	Bytes int64  `json:"bytes"`
+	// Private is true if the files are in a person's own folder.
+	Private bool `json:"private,omitempty"`
 }
 
 // ShareLink is a new link. Its URL cannot be shown again.
@@ -179,6 +189,8 @@ type ShareLink struct {
 	URL string `json:"url"`
 	// File is true if the link leads to one file, and not to a directory or a whole folder.
 	File bool `json:"file,omitempty"`
+	// Shows is set only by a dry run.
+	Shows *LinkContent `json:"shows,omitempty"`
 }
 
 // ShareInvitation is a new share and its single-use token, or a new login.

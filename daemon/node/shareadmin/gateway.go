@@ -172,11 +172,14 @@ func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker, by co
 	if err := checkLinkRequest(action, r); err != nil {
 		return none, err
 	}
+	isOwner := maker == command.ShareID{}
+	if r.DryRun {
+		return s.previewLink(ctx, action, r, isOwner)
+	}
 	at, err := s.chooseSite(ctx)
 	if err != nil {
 		return none, err
 	}
-	isOwner := maker == command.ShareID{}
 	// Create the directory only for the owner. A device must create it with a change of its own, so that the limits on
 	// the device's changes apply.
 	if r.UploadOnly && isOwner {
@@ -184,26 +187,12 @@ func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker, by co
 			return none, err
 		}
 	}
-	// Commit local changes first, because the file may have been saved a moment ago. If that fails, as in a paused or
-	// busy folder, the link is still made, to the version that history has. Skip this step for a device: it sees only
-	// committed files anyway, and must not be able to keep this machine busy with scans.
-	flushed := !isOwner || s.opts.Flush(ctx, r.Target) == nil
-	folder, root, revision, err := s.opts.Resolve(r.Target, r.Rev)
-	switch {
-	case isMissing(err) && r.UploadOnly:
-		return none, reason.Errorf(reason.NoUploadDirectory(r.Target.String()), "%s: there is no directory %s", action, r.Target)
-	case isMissing(err) && !flushed:
-		return none, reason.Errorf(reason.LinkTooEarly(folder.Name), "%s: %s has not synced", action, r.Target)
-	case err != nil:
+	subject, err := s.resolveLink(ctx, action, r, isOwner)
+	if err != nil {
 		return none, err
-	case root.Entry.Kind == entry.Symlink:
-		return none, reason.Errorf(reason.InvalidRequest(), "%s: %s is a symlink; name the file or directory that it leads to", action, r.Target)
-	case root.Purged:
-		return none, reason.Errorf(reason.InvalidRequest(), "%s: the content of %s has been purged", action, r.Target)
-	case r.UploadOnly && root.Entry.Kind != entry.Dir:
-		return none, reason.Errorf(reason.InvalidRequest(), "%s: %s is a file; name a directory to receive the uploads", action, r.Target)
 	}
-	cmd := s.linkCommand(r, root, revision)
+	folder, root := subject.folder, subject.root
+	cmd := s.linkCommand(r, root, subject.revision)
 	cmd.Maker = maker
 	cmd.By = by
 	if cmd.Name, cmd.Label, err = s.linkNames(action, r.Name, maker); err != nil {
@@ -218,12 +207,46 @@ func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker, by co
 		return none, err
 	}
 	serving := s.opts.Sites.Await(ctx, at, content)
-	if !flushed && !r.UploadOnly && !content.Past {
+	if !subject.flushed && !r.UploadOnly && !content.Past {
 		title := spelling.Title(folder.Name, folder.Directory())
 		serving.Warn(reason.LinkLacksChanges(folder.Name, title))
 	}
 	isFile := root.Entry.Kind == entry.File
 	return api.ShareLink{Guest: link, Serving: serving, URL: at.URL + "/link/" + secret + "/", File: isFile}, nil
+}
+
+// linkSubject is the file or directory to which a link leads.
+type linkSubject struct {
+	folder meta.Folder
+	root   meta.Version
+	// revision is zero for a link that follows the head.
+	revision id.Revision
+	// flushed is false if this machine has changes that could not be committed.
+	flushed bool
+}
+
+// resolveLink finds the subject of a link, and checks that r can be made to it.
+func (s *Service) resolveLink(ctx context.Context, action string, r api.ShareLinkRequest, isOwner bool) (linkSubject, error) {
+	// Commit local changes first, because the file may have been saved a moment ago. If that fails, as in a paused or
+	// busy folder, the link is still made, to the version that history has. Skip this step for a device: it sees only
+	// committed files anyway, and must not be able to keep this machine busy with scans.
+	flushed := !isOwner || s.opts.Flush(ctx, r.Target) == nil
+	folder, root, revision, err := s.opts.Resolve(r.Target, r.Rev)
+	switch {
+	case isMissing(err) && r.UploadOnly:
+		return linkSubject{}, reason.Errorf(reason.NoUploadDirectory(r.Target.String()), "%s: there is no directory %s", action, r.Target)
+	case isMissing(err) && !flushed:
+		return linkSubject{}, reason.Errorf(reason.LinkTooEarly(folder.Name), "%s: %s has not synced", action, r.Target)
+	case err != nil:
+		return linkSubject{}, err
+	case root.Entry.Kind == entry.Symlink:
+		return linkSubject{}, reason.Errorf(reason.InvalidRequest(), "%s: %s is a symlink; name the file or directory that it leads to", action, r.Target)
+	case root.Purged:
+		return linkSubject{}, reason.Errorf(reason.InvalidRequest(), "%s: the content of %s has been purged", action, r.Target)
+	case r.UploadOnly && root.Entry.Kind != entry.Dir:
+		return linkSubject{}, reason.Errorf(reason.InvalidRequest(), "%s: %s is a file; name a directory to receive the uploads", action, r.Target)
+	}
+	return linkSubject{folder: folder, root: root, revision: revision, flushed: flushed}, nil
 }
 
 // isMissing reports whether Options.Resolve has found the folder, but not the path.

@@ -46,12 +46,12 @@ func (a *Access) addLink(ctx context.Context, by meta.Share, r api.ShareLinkRequ
 	if r.UploadOnly && !a.share.Write {
 		return api.ShareLink{}, pathError(reason.DriveReadOnly, "")
 	}
-	if !a.memory.newLinks.Allow() {
+	if !r.DryRun && !a.memory.newLinks.Allow() {
 		return api.ShareLink{}, errLinksTooFast
 	}
 	link, err := a.shares.handlers.Admin().DeviceLink(ctx, a.share, by, api.ShareLinkRequest{
 		Target: r.Target, Rev: r.Rev, Name: r.Name, Expires: r.Expires, NeverExpires: r.NeverExpires,
-		UploadOnly: r.UploadOnly, Quota: r.Quota, NoQuota: r.NoQuota,
+		UploadOnly: r.UploadOnly, Quota: r.Quota, NoQuota: r.NoQuota, DryRun: r.DryRun,
 	})
 	if err != nil {
 		return api.ShareLink{}, err

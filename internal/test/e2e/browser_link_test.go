@@ -167,7 +167,7 @@ func TestBrowserLinksAndDroppedFiles(t *testing.T) {
 
 	b.click("Actions for plan.txt", "Make a link")
 	b.see("Create link")
-	b.until("the focus on the text", `() => document.activeElement.matches("dialog p")`)
+	b.until("the focus on the text", `() => document.activeElement.innerText.startsWith("Anyone with this link")`)
 	b.fill("Name", "plan")
 	b.audit("link-create")
 	b.click("Create link")

@@ -1,12 +1,12 @@
 // Dialogs that create links and WebDAV logins, and show their secrets once.
 import { call } from "../lib/api.js";
-import { dateTime, revisionName } from "../lib/format.js";
+import { bytes, count, dateTime, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { baseName, display, revision, target } from "../lib/path.js";
-import { admin } from "../lib/session.js";
+import { admin, titleOf } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 import { Dialog, openDialog } from "./actions.js";
-import { Field } from "./basic.js";
+import { Field, Loaded, Notice } from "./basic.js";
 import { Command } from "./command.js";
 import { PublicDialog, Serving } from "./public.js";
 import { QRCode } from "./qr.js";
@@ -27,11 +27,17 @@ function Site({ folder, reopen }) {
 }
 
 /**
- * LinkDialog makes a link to a path. If rev is a number, the link stays at that revision.
+ * LinkDialog makes a link to a path. If rev is a number, the link stays at that revision. For a directory, it first says
+ * how much the link would show. Set isDirectory if in doubt.
  * @param {{folder: string, path: string, rev?: number | string, isDirectory?: boolean, changed?: () => void}} props
  */
 export function LinkDialog(props) {
-  const { folder, path, rev, isDirectory, changed } = props;
+  const { folder, path, rev, changed } = props;
+  const place = { target: target(folder, path), rev: rev ? revision(rev) : undefined };
+  const preview = useLoad(async (signal) =>
+    props.isDirectory ? call("share/link", { ...place, dry_run: true }, signal) : null,
+  );
+  const isDirectory = props.isDirectory && !preview.data?.file;
   const [name, setName] = useState("");
   const [terms, setTerms] = useState(
     termsOf({ quota: DEFAULT_QUOTA, expires: new Date(Date.now() + WEEK_MS).toISOString() }),
@@ -39,25 +45,30 @@ export function LinkDialog(props) {
   const [link, setLink] = useState(/** @type {Api.ShareLink | null} */ (null));
   async function create() {
     const { upload_only, quota, expires } = requestOf(terms);
-    const place = { target: target(folder, path), rev: rev ? revision(rev) : undefined };
     const limits = { quota, no_quota: !quota, expires, never_expires: !expires };
     setLink(await call("share/link", { ...place, name: name.trim(), upload_only, ...limits }));
     changed?.();
     return false;
   }
+  const title = display(baseName(path)) || titleOf(folder);
+  const showsDirectory = isDirectory && terms.access !== "upload";
   function effect() {
-    if (terms.access === "upload")
-      return "add files to this folder. They see nothing of what is in it, and cannot replace anything";
-    return rev
-      ? `view and download this as it was in ${revisionName(Number(rev))}`
-      : "view and download this, including later changes";
+    if (terms.access === "upload") {
+      return html`<p>
+        Anyone with this link can add files to this folder. They see nothing of what is in it, and cannot replace
+        anything.
+      </p>`;
+    }
+    const when = rev ? `It stays as it was in ${revisionName(Number(rev))}.` : "They also see later changes.";
+    if (!isDirectory) return html`<p>Anyone with this link can see this file. ${when}</p>`;
+    /** @param {Api.ShareLink} link */
+    const extent = ({ shows }) => html`<${Extent} title=${title} isFolder=${!path} shows=${shows} />`;
+    return html`<${Loaded} from=${preview}>${extent}<//>
+      <p>${when} Names that start with a dot stay hidden.</p>`;
   }
   const choices = isDirectory && !rev ? { read: "View and download", upload: "Upload only" } : null;
-  const hidesNames = isDirectory && terms.access !== "upload";
   // The text takes the focus. Otherwise the date field would, and a phone may open its picker.
-  const form = html`<p tabindex="-1" autofocus>
-      Anyone who has the link can ${effect()}.${hidesNames && " Names that start with a dot stay hidden."}
-    </p>
+  const form = html`<div class="stack" tabindex="-1" autofocus>${effect()}</div>
     ${admin.value && html`<${Site} folder=${folder} reopen=${() => openDialog(LinkDialog, props)} />`}
     <${TermsFields} terms=${terms} onTerms=${setTerms} choices=${choices} />
     <${Field}
@@ -68,11 +79,24 @@ export function LinkDialog(props) {
       help="It helps you to tell your links apart."
     />`;
   return html`<${Dialog}
-    title="Link to ${display(baseName(path)) || folder}"
+    title=${showsDirectory && !link ? `Make a link to all of ${title}?` : `Link to ${title}`}
     submit=${!link && "Create link"}
+    disabled=${showsDirectory && !preview.data}
     action=${create}
   >
     ${link ? html`<${NewLink} ...${link} />` : form}
+  <//>`;
+}
+
+/**
+ * Extent says how much a link to a directory would show. isFolder is true if that is a folder's root.
+ * @param {{title: string, isFolder: boolean, shows: Api.LinkContent}} props
+ */
+function Extent({ title, isFolder, shows }) {
+  let what = `all of ${title}`;
+  if (isFolder && shows.private) what = admin.value ? `the whole private folder ${title}` : "your whole private folder";
+  return html`<${Notice} tone="warn" role="status">
+    <strong>Anyone with this link can see ${what}: ${count(shows.files, "file")} (${bytes(shows.bytes)}).</strong>
   <//>`;
 }
 

@@ -1,5 +1,5 @@
 // A directory's files, now or at an earlier time.
-import { openDialog } from "../components/actions.js";
+import { Dialog, openDialog } from "../components/actions.js";
 import { Card, Empty, Icon, Loaded, Notice, Sentence } from "../components/basic.js";
 import { BatchDialog } from "../components/batch.js";
 import {
@@ -24,7 +24,7 @@ import { RollbackDialog } from "../components/restore.js";
 import { DropTarget, UploadButton } from "../components/upload.js";
 import { download } from "../lib/api.js";
 import { Arrangements } from "../lib/arrangements.js";
-import { revisionName } from "../lib/format.js";
+import { count, revisionName } from "../lib/format.js";
 import { useListing } from "../lib/listing.js";
 import { pathOf, revision, target, versionAt } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
@@ -151,13 +151,35 @@ function zip({ folder, path, rev }, paths = []) {
   return download({ ...versionAt(folder.name, path, rev), paths: relative }, "zip-link");
 }
 
+/**
+ * link makes a link to what is selected, or else to the whole directory. It must never show more than the selection.
+ * @param {Directory} directory
+ */
+function link({ folder, path, rev, entries, selection }) {
+  const { paths } = selection;
+  if (paths.length > 1) return openDialog(OneLinkDialog, { selected: paths.length });
+  const [linked = path] = paths;
+  const entry = entries.find((listed) => pathOf(listed) === linked); // The selection may be on another page.
+  return makeLink({ folder, path: linked, rev }, entry?.kind !== "file");
+}
+
+/** @param {{selected: number}} props */
+function OneLinkDialog({ selected }) {
+  return html`<${Dialog} title="A link shows one file or one folder">
+    <p>
+      You have selected ${count(selected, "item")}. Select only one, or put them into a folder of their own and make a
+      link to that.
+    </p>
+  <//>`;
+}
+
 /** @param {Directory} directory */
 function Toolbar(directory) {
   const { folder, path, query, request, rev } = directory;
   const [expanded, setExpanded] = useState(request.search !== "");
   const actions = [
     { label: "Download as zip", icon: "download", action: () => zip(directory) },
-    folder.links && { label: "Make a link", icon: "link", action: () => makeLink(directory, true) },
+    folder.links && { label: "Make a link", icon: "link", action: () => link(directory) },
   ];
   const additions = html`<div class="inline additions">
     <${UploadButton} class="primary" folder=${folder.name} path=${path} />
@@ -223,9 +245,12 @@ function Entries(directory) {
 function present({ folder, path: parent, query, rev, selection, notHere }, entry) {
   const path = pathOf(entry);
   const label = labelWithin(parent, path);
+  // The menu of an item outside the selection could be taken for that of the selection.
+  const isLeftOut = selection.paths.length > 0 && !selection.paths.includes(path);
+  const allowed = { ...folder, links: folder.links && !isLeftOut };
   const actions = [
     { label: "Select", icon: "circle-check", action: () => selection.select([path]) },
-    ...actionsOn({ folder, path, rev }, entry, selection.deselect),
+    ...actionsOn({ folder: allowed, path, rev }, entry, selection.deselect),
   ];
   const isDirectory = entry.kind === "directory";
   return {
