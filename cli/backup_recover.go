@@ -117,6 +117,11 @@ func runBackupRecover(ctx context.Context, a *app, o node.RecoverOptions) (err e
 			return err
 		}
 	}
+	if o.To != "" {
+		if err := confirmDirectory(ctx, a, o.To); err != nil {
+			return err
+		}
+	}
 	bar := a.out.StartProgress("downloading")
 	stop := sync.OnceFunc(bar.Stop)
 	defer stop()

@@ -30,7 +30,8 @@ func newFolderAddCommand(a *app) *cobra.Command {
 		Long: `Start syncing the directory PATH, which must not overlap another synced
 directory. If the cluster already has a folder with the same name, PATH joins
 that folder. Otherwise a new folder is created. On a terminal, you are asked
-before a non-empty directory is merged into an existing folder.
+before a non-empty directory is merged into an existing folder, and whether a
+missing one should be created. Otherwise PATH must exist.
 
 The command first says how much space this machine will need. If that does not
 fit, it warns you, and on a terminal it asks whether to go on. So it does if
@@ -85,6 +86,11 @@ func runFolderAdd(ctx context.Context, a *app, path, name, prefer string, choice
 	r.Only = choices.Only
 	r.Mode = choices.Mode
 	r.Permissions = choices.Permissions
+	if !r.DryRun {
+		if err := offerDirectory(ctx, a, string(r.Path)); err != nil {
+			return err
+		}
+	}
 	res, err := confirmAndAdd(ctx, a, svc, "folder add", r)
 	if err != nil {
 		return err
@@ -139,7 +145,7 @@ func choosePermissions(ctx context.Context, a *app, r api.FolderAddRequest) (str
 // announceSpace says how much space r will need, and warns of other sync programs. It asks whether to go on if
 // there is a warning, or too little space. It returns nil if there is no estimate.
 func announceSpace(ctx context.Context, a *app, svc api.Service, r api.FolderAddRequest) (*api.FolderEstimate, error) {
-	if _, err := os.Stat(string(r.Path)); errors.Is(err, os.ErrNotExist) && a.prompt.ShouldAsk() {
+	if isMissing(string(r.Path)) && a.prompt.ShouldAsk() {
 		return nil, nil // Adding it will fail, whatever the answer.
 	}
 	stop := syncProgress(ctx, a.out, svc, "measuring files", r.Name)

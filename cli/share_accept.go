@@ -25,10 +25,11 @@ func newShareAcceptCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "accept TOKEN [PATH]",
 		Short: "Start syncing a folder that someone shares with you",
-		Long: `Use an invitation from "lockstep share add", and sync its folder at PATH, which is
-created if necessary. If Lockstep is not set up or not running, this sets it up
-and starts it in the background. The owner sees nothing of your other folders.
-Without PATH, the folder gets a new directory in ~/Shared.
+		Long: `Use an invitation from "lockstep share add", and sync its folder at PATH. A
+missing PATH is created, after a question if you are on a terminal. If Lockstep is
+not set up or not running, this sets it up and starts it in the background. The
+owner sees nothing of your other folders. Without PATH, the folder gets a new
+directory in ~/Shared.
 
 Files that are already in PATH are sent to the owner as soon as you may write to
 the folder. You are asked first; without a terminal, you must pass --yes.
@@ -50,7 +51,7 @@ To give the folder up, run "lockstep folder rm". Its files stay.`,
 	f.StringVar(&c.request.Name, "name", "", "`NAME` of the folder here (default: the owner's name for it)")
 	f.StringVar(&c.request.Only, "only", "", "sync only paths that match `PATTERNS` (see \"folder set\")")
 	f.BoolVar(&c.request.Trust, "trust", false, "install symlinks, executable bits, hooks and Git directories")
-	f.BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask before sending the files that PATH has")
+	f.BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask before creating PATH, or sending the files that it has")
 	c.machine.flags(cmd, "node-name")
 	return cmd
 }
@@ -74,6 +75,11 @@ func (c *shareAcceptor) run(ctx context.Context, token, path string) error {
 	}
 	if err := c.prepare(token, path); err != nil {
 		return err
+	}
+	if path != "" {
+		if err := confirmDirectory(ctx, c.app, string(c.request.Path)); err != nil {
+			return err
+		}
 	}
 	if hasNode(c.home) {
 		warnIgnoredOptions(c.app.out, c.machine, api.JoinResult{})

@@ -56,8 +56,10 @@ see "lockstep machine join --help".
 If there is no --name and the cluster has no folder named like PATH, you are
 asked which folder it is. Without a terminal, --join lists the choices instead.
 
-A missing PATH is created if its parent exists or it is under $HOME. A directory
-that Lockstep may not write, such as a camera's card, needs --mode send.`,
+A missing PATH is created if its parent exists or it is under $HOME. On a
+terminal, you are asked first, unless it is named like the existing folder that
+--name selects. A directory that Lockstep may not write, such as a camera's card,
+needs --mode send.`,
 		Example: `  lockstep up ~/notes
   lockstep up --join TOKEN --name notes ~/notes`,
 		Args: cobra.MaximumNArgs(1),
@@ -129,6 +131,13 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 		}
 		if err := checkFolderPath(a.env, string(r.Path), home); err != nil {
 			return fmt.Errorf("up: %w", err)
+		}
+		// Ask before a new cluster is made, so that a mistake sets nothing up. In an existing one, the question depends
+		// on its folders.
+		if o.token == "" && !hasNode(home) {
+			if err := offerDirectory(ctx, a, string(r.Path)); err != nil {
+				return err
+			}
 		}
 	}
 	if _, err := o.log.logger(io.Discard, node.DefaultSettings()); err != nil {
@@ -476,10 +485,14 @@ func ensureFolder(ctx context.Context, a *app, svc api.Service, r api.FolderAddR
 			return api.FolderAddResult{Name: f.Name, ID: f.ID, Path: f.Path, Joined: true}, true, nil
 		}
 	}
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		if err := os.MkdirAll(path, 0o777); err != nil { // subject to the umask
-			return res, false, fmt.Errorf("up: create the folder's directory: %w", err)
+	mayAsk := a.prompt.ShouldAsk() && isMissing(path)
+	if mayAsk && !isSuggestedDirectory(ctx, svc, r) {
+		if err := confirmDirectory(ctx, a, path); err != nil {
+			return res, false, err
 		}
+	}
+	if err := createDirectory(path); err != nil {
+		return res, false, fmt.Errorf("up: %w", err)
 	}
 	res, err = confirmAndAdd(ctx, a, svc, "adding folder", r)
 	return res, false, err

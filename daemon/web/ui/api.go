@@ -28,6 +28,7 @@ func registerAPI(mux *http.ServeMux, h handlers) *huma.OpenAPI {
 
 	// These operations exist only on the web.
 	post(web, "directories", "List the subdirectories of a directory on this machine", h.directories)
+	post(web, "directory", "Find out whether a directory on this machine is missing", h.directory)
 	post(web, "volume", "Find out whether a directory would vanish with the container", h.volume)
 	post(web, "sign-out-others", "Replace the token, which signs out every browser that does not get the new one", h.signOutOthers)
 	post(web, "retention-preview", "Check a retention policy, and count the revisions that it would delete", h.previewRetention)

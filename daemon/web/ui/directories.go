@@ -151,6 +151,24 @@ func (h handlers) directories(_ context.Context, r directoriesRequest) (res dire
 	return res, nil
 }
 
+type directoryRequest struct {
+	Path api.RawPath `json:"path" doc:"An absolute path, or one that starts with ~."`
+}
+
+type directoryResponse struct {
+	Path    string `json:"path" doc:"The absolute path."`
+	Missing bool   `json:"missing" doc:"Whether nothing is there, so that using the path would create a directory."`
+}
+
+func (handlers) directory(_ context.Context, r directoryRequest) (directoryResponse, error) {
+	path, err := localPath(r.Path)
+	if err != nil {
+		return directoryResponse{}, err
+	}
+	_, err = os.Stat(string(path)) // The operation that uses the path explains any other failure.
+	return directoryResponse{Path: string(path), Missing: errors.Is(err, fs.ErrNotExist)}, nil
+}
+
 func isDir(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.IsDir()

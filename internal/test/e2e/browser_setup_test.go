@@ -51,7 +51,7 @@ func TestBrowserJoinAndLeave(t *testing.T) {
 	b.fill("Which folder is this?", folderName)
 	b.fill("Directory", "~/Pictures")
 	b.audit("setup-choose")
-	b.click("Add")
+	b.click("Add", createDirectory, "Add")
 	cat := filepath.Join(laptop.dir, "Pictures", "cat.txt")
 	waitContent(t, ctx, cat, "cat")
 

@@ -124,7 +124,7 @@ func TestBrowserCallsNewFolderByItsTitle(t *testing.T) {
 		if c.name != "" {
 			u.fill("Name", c.name)
 		}
-		u.click("Add")
+		u.click("Add", createDirectory, "Add")
 		u.see("Added " + c.title)
 	}
 }

@@ -46,14 +46,14 @@ func (b *browser) setUpServer(link string) {
 	b.click("Begin")
 }
 
-// addFirstFolder adds a directory, as the server names it.
+// addFirstFolder adds a new directory, as the server names it.
 func (b *browser) addFirstFolder(directory string) {
 	b.t.Helper()
 	b.see("Step 1 of 4")
 	b.audit("first-folders")
 	b.click("Add folder")
 	b.fill("Directory", directory)
-	b.click("Add")
+	b.click("Add", createDirectory, "Add")
 	b.until("the folder to be added", `() => {
 		`+findControl+`("Start syncing")?.click();
 		return !document.querySelector("dialog[open]");

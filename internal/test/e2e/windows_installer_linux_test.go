@@ -94,7 +94,7 @@ func (pc windowsPC) installAndJoin(ctx context.Context) {
 	b.click("Add folder")
 	b.fill("Which folder is this?", folderName)
 	b.fill("Directory", "~/"+filepath.Base(windowsFolder))
-	b.click("Add")
+	b.click("Add", createDirectory, "Add")
 	waitContent(pc.t, ctx, pc.path(windowsFolder+"/Q&A.txt"), "from Linux")
 	pc.checkSyncs("first")
 	if out := pc.run("cmd", "/c", "lockstep version"); !strings.Contains(out, "1.0.0") {

@@ -6,6 +6,7 @@ import { html, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
 import { Field, Notice } from "./basic.js";
+import { useNewDirectory } from "./newdirectory.js";
 
 /** @typedef {Api.ShareAcceptResult & {request: Api.RequestOf<"share/accept">}} Preview */
 
@@ -45,7 +46,10 @@ export function AcceptShareDialog({ invitation = "" }) {
     token,
   );
 
+  const newDirectory = useNewDirectory(form.path, offered.data?.path);
+
   async function accept() {
+    if (!(await newDirectory.mayUse())) return false;
     const request = preview?.request ?? {
       ...form,
       token: token ?? form.token,
@@ -69,6 +73,7 @@ export function AcceptShareDialog({ invitation = "" }) {
       required=${inContainer()}
       help="${inContainer() ? "" : "Optional. "}Where the files go on this machine. A new directory is best."
     />
+    ${newDirectory.question}
     <${Field} label="Name" ...${control("name")} help="Optional. The default is the owner's name for the folder." />
     <${Field} label="Paths to sync" placeholder="Everything" ...${control("only")} />
     <label class="check">

@@ -7,6 +7,7 @@ import { live } from "../lib/status.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
 import { Field, Icon, Loaded, Notice, Sentence } from "./basic.js";
+import { useNewDirectory } from "./newdirectory.js";
 
 /** @typedef {Api.RequestOf<"folder/add"> & {name: string, path: string}} Request */
 /** @typedef {Api.FolderAddResult & {plan: Api.FolderPlan, request: Request}} Merge */
@@ -199,13 +200,15 @@ export function useSuggestedDirectory(name) {
 
 /**
  * AddFolderDialog creates a folder, or joins the existing one called name. It first says how much space that needs,
- * and asks before merging. path replaces the directory that it would suggest.
+ * and asks before creating a directory or merging. path replaces the directory that it would suggest.
  * @param {{name?: string, path?: string}} props
  */
 export function AddFolderDialog({ name = "", path }) {
   const [entered, setEntered] = useState(/** @type {Partial<Request> & {name: string}} */ ({ name, path }));
   const suggested = useSuggestedDirectory(entered.name);
-  const request = { ...entered, path: entered.path ?? (suggested ? proposedDirectory(suggested) : "") };
+  const suggestedPath = suggested ? proposedDirectory(suggested) : "";
+  const request = { ...entered, path: entered.path ?? suggestedPath };
+  const newDirectory = useNewDirectory(request.path, suggestedPath);
   const [merge, setMerge] = useState(/** @type {Merge | null} */ (null));
   const [prefer, setPrefer] = useState("both");
   // This is empty unless the daemon has found that the directory is set up for several users.
@@ -225,6 +228,7 @@ export function AddFolderDialog({ name = "", path }) {
   };
 
   async function add() {
+    if (!(await newDirectory.mayUse())) return false;
     if (!merge && !estimate) {
       // If the cause of a failure also prevents adding the folder, that explains it better.
       const needed = await call("folder/estimate", request).catch(() => null);
@@ -284,7 +288,7 @@ export function AddFolderDialog({ name = "", path }) {
   />`;
   const form = html`${!name && existing.length > 0 && chooser}
     <${DirectoryField} value=${request.path} onValue=${edit("path")} help="The directory to sync on this machine." />
-    ${!name && nameField}
+    ${newDirectory.question} ${!name && nameField}
     <${Field}
       label="Direction"
       options=${directions}

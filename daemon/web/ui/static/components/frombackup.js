@@ -10,13 +10,16 @@ import { Button, Dialog, openDialog } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
 import { Notice } from "./basic.js";
 import { explain, explained, RecoveryKeyField, useLocation } from "./location.js";
+import { useNewDirectory } from "./newdirectory.js";
 import { ResumeShares } from "./recover.js";
 
 /** useBackupRecovery returns the fields for the set-up form, and the steps of its action. */
 export function useBackupRecovery() {
   const place = useLocation();
   const [key, setKey] = useState("");
-  const [to, setTo] = useState(site.value.files ?? proposedDirectory("Sync"));
+  const [suggested] = useState(site.value.files ?? proposedDirectory("Sync"));
+  const [to, setTo] = useState(suggested);
+  const newDirectory = useNewDirectory(to.trim(), suggested);
   const [progress, setProgress] = useState(/** @type {Api.SetUpProgress | null} */ (null));
 
   /**
@@ -24,6 +27,7 @@ export function useBackupRecovery() {
    * @param {string} name
    */
   async function start(name) {
+    if (!(await newDirectory.mayUse())) return false;
     const location = await place.locate().catch(explain);
     if (!location) return false;
     await call("setup/recover", { backup: { ...location, recovery_key: key }, name, to: to.trim() });
@@ -68,7 +72,8 @@ export function useBackupRecovery() {
       required=${false}
       value=${to}
       onValue=${setTo}
-    />`;
+    />
+    ${newDirectory.question}`;
   const isBusy = progress?.running || progress?.recovered;
   return { fields, start, follow, progress: isBusy && html`<${Progress} ...${progress} />` };
 }

@@ -21,6 +21,7 @@ import * as problems from "./problems.js";
 import { PublicDialog } from "./public.js";
 import { LockOutDialog, mostMissed, RecoverDialog } from "./recover.js";
 import * as remedies from "./remedies.js";
+import { RemoveEverywhereDialog } from "./removefolder.js";
 import { ResumeReplacedDialog } from "./replaced.js";
 import { RollbackDialog } from "./restore.js";
 import { RevokeShareDialog } from "./revoked.js";
@@ -204,6 +205,10 @@ const actions = {
   "lockstep folder add --name": (args) => dialog("Sync here…", AddFolderDialog, { name: args.at(-1) }),
   "lockstep up --name": syncAgain,
   "lockstep folder rm": removeFolder,
+  "lockstep folder rm --everywhere": ([name]) =>
+    folderNamed(name)
+      ? dialog("Remove everywhere…", RemoveEverywhereDialog, { name })
+      : page("Settings › Remove everywhere"),
   "lockstep folder set": setFolder,
   "lockstep folder retention": ([folder]) => settings(folder),
   "lockstep folder allow": ([name]) => ifSynced(name, dialog("Review and approve", problems.ApproveDialog, { name })),

@@ -6,6 +6,7 @@ import { Banners } from "../components/banners.js";
 import { Badge, PageHeader, Sentence } from "../components/basic.js";
 import { PrivateGate } from "../components/private.js";
 import { PauseButton, Problems } from "../components/problems.js";
+import { RemoveEverywhereButton } from "../components/removefolder.js";
 import { Stranded, useExcluded } from "../components/selection.js";
 import { IgnoredHere, StillSynced, Unsent, Withheld } from "../components/stillsynced.js";
 import { Waiting } from "../components/waiting.js";
@@ -66,6 +67,7 @@ function Header({ status, folder }) {
 function UnsyncedHeader({ name }) {
   return html`<${PageHeader} title=${titleOf(name)} subtitle="Not synced on this machine">
     <${Button} icon="download" action=${() => openDialog(AddFolderDialog, { name })}>Sync here<//>
+    <${RemoveEverywhereButton} name=${name} />
   <//>`;
 }
 

@@ -1,6 +1,7 @@
 import { Dialog, Form, notify, openDialog } from "../components/actions.js";
 import { Advanced } from "../components/advanced.js";
 import { Card, Field, Loaded } from "../components/basic.js";
+import { RemoveEverywhereButton } from "../components/removefolder.js";
 import { RetentionDialog, RetentionField } from "../components/retention.js";
 import { UnmatchedNotice } from "../components/selection.js";
 import { call } from "../lib/api.js";
@@ -69,6 +70,13 @@ export function Settings({ folder: { name, share, guests }, query }) {
   }
   const own = html`<div class="columns">${group("On this machine", "node")}${group("On every machine", "cluster")}</div>
     <${IgnoreRules} name=${name} focus=${query.focus === "rules"} />`;
+  const everywhere = html`<div class="padded inline">
+    <div class="grow">
+      <h2>Stop syncing on all machines</h2>
+      <p class="muted">The files stay where they are. Their history is erased after 30 days.</p>
+    </div>
+    <${RemoveEverywhereButton} name=${name} />
+  </div>`;
   return html`${share ? group("On this machine", "node") : own}
     <${Card}>
       <div class="padded inline">
@@ -78,6 +86,7 @@ export function Settings({ folder: { name, share, guests }, query }) {
         </div>
         <button class="danger" onClick=${() => openDialog(RemoveDialog, { name, share, guests })}>Remove folder</button>
       </div>
+      ${!share && everywhere}
     <//>`;
 }
 
