@@ -1481,6 +1481,32 @@ components:
           minimum: 0
           type: integer
       type: object
+    DirectoryRequest:
+      additionalProperties: false
+      properties:
+        path:
+          description: An absolute path, or one that starts with ~.
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+      type: object
+    DirectoryResponse:
+      additionalProperties: false
+      properties:
+        missing:
+          description: Whether nothing is there, so that using the path would create a directory.
+          type: boolean
+        path:
+          description: The absolute path.
+          type: string
+      type: object
     DiscardUploadsRequest:
       additionalProperties: false
       properties:
@@ -2220,9 +2246,17 @@ components:
           type: string
         name:
           type: string
+        pending:
+          format: int64
+          type: integer
+          x-omitempty: true
         restored:
           format: int64
           type: integer
+        skipped:
+          format: int64
+          type: integer
+          x-omitempty: true
         undone:
           format: int64
           type: integer
@@ -3078,6 +3112,20 @@ components:
             - "null"
           x-omitempty: true
       type: object
+    LinkContent:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        files:
+          format: int64
+          minimum: 0
+          type: integer
+        private:
+          type: boolean
+          x-omitempty: true
+      type: object
     LinkResponse:
       additionalProperties: false
       properties:
@@ -3375,6 +3423,9 @@ components:
         saved:
           format: date-time
           type: string
+          x-omitempty: true
+        tally:
+          $ref: "#/components/schemas/Tally"
           x-omitempty: true
         target:
           format: int64
@@ -4849,6 +4900,9 @@ components:
         edited:
           type: boolean
           x-omitempty: true
+        estimate:
+          type: boolean
+          x-omitempty: true
         first_revision:
           format: int64
           minimum: 0
@@ -4906,6 +4960,9 @@ components:
           x-omitempty: true
         to_b64:
           type: string
+          x-omitempty: true
+        whole_revision:
+          type: boolean
           x-omitempty: true
       type: object
     RecentRequest:
@@ -5653,6 +5710,8 @@ components:
             - array
             - "null"
           x-omitempty: true
+        tally:
+          $ref: "#/components/schemas/Tally"
         target:
           format: int64
           minimum: 0
@@ -6268,6 +6327,9 @@ components:
         served_by:
           $ref: "#/components/schemas/Site"
           x-omitempty: true
+        shows:
+          $ref: "#/components/schemas/LinkContent"
+          x-omitempty: true
         state:
           type: string
         upload_only:
@@ -6291,6 +6353,9 @@ components:
     ShareLinkRequest:
       additionalProperties: false
       properties:
+        dry_run:
+          type: boolean
+          x-omitempty: true
         expires:
           format: date-time
           type: string
@@ -6488,6 +6553,9 @@ components:
           type:
             - array
             - "null"
+        tally:
+          $ref: "#/components/schemas/Tally"
+          x-omitempty: true
         target:
           format: int64
           minimum: 0
@@ -6520,6 +6588,18 @@ components:
           type: array
         more:
           type: boolean
+      type: object
+    SignOutResponse:
+      additionalProperties: false
+      properties:
+        warnings:
+          description: Set if a machine may still accept the token.
+          items:
+            $ref: "#/components/schemas/SiteWarning"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
       type: object
     Site:
       additionalProperties: false
@@ -6862,6 +6942,25 @@ components:
           type: string
           x-omitempty: true
       type: object
+    Tally:
+      additionalProperties: false
+      properties:
+        actions:
+          additionalProperties:
+            format: int64
+            minimum: 0
+            type: integer
+          type: object
+          x-omitempty: true
+        directories:
+          format: int64
+          minimum: 0
+          type: integer
+        files:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
     Target:
       additionalProperties: false
       properties:
@@ -7114,6 +7213,8 @@ components:
             - array
             - "null"
           x-omitempty: true
+        tally:
+          $ref: "#/components/schemas/Tally"
       type: object
     UndoRequest:
       additionalProperties: false
@@ -7196,6 +7297,8 @@ components:
             - array
             - "null"
           x-omitempty: true
+        tally:
+          $ref: "#/components/schemas/Tally"
         undone:
           format: int64
           minimum: 0
@@ -7929,6 +8032,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: List the subdirectories of a directory on this machine
+  /api/v1/directory:
+    post:
+      operationId: directory
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DirectoryRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DirectoryResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Find out whether a directory on this machine is missing
   /api/v1/doctor:
     post:
       operationId: doctor
@@ -9720,6 +9846,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Get a commit and its changes
+  /api/v1/sign-out:
+    post:
+      operationId: sign-out
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/EmptyRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SignOutResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: End the caller's download links, and its token unless that is a login's password
   /api/v1/sign-out-others:
     post:
       operationId: sign-out-others
