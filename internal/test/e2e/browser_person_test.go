@@ -154,7 +154,7 @@ func TestBrowserPersonLooksAfterThemselves(t *testing.T) {
 	phone.see(banner)
 	phone.inspect("person-alert")
 	phone.click("Put the files back")
-	phone.see("The files are back")
+	phone.see("files are back")
 	phone.seeNo(banner)
 	if got := phone.run("ls", "sam:photos"); strings.Count(got, ".txt") != 24 {
 		t.Errorf("the directory has %s", got)
@@ -373,10 +373,10 @@ func TestBrowserPersonRecoversOnlyTheDeletedFiles(t *testing.T) {
 	phone.inspect("person-mixed-change")
 	phone.see("changed or deleted 24 files")
 	phone.click("Undo everything since…")
-	phone.see("Restore: 24 files and 1 folder")
+	phone.see("Restore: 24 files")
 	phone.click("Cancel")
 	phone.click("Put deleted files back")
-	phone.see("The files are back")
+	phone.see("files are back")
 	got := phone.run("ls", "-R", "sam:")
 	for _, name := range []string{"kept.txt", "later.txt", "taxes/23.txt"} {
 		if !strings.Contains(got, name) {

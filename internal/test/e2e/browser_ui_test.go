@@ -445,14 +445,14 @@ func TestBrowserProblems(t *testing.T) {
 	u.click("Home")
 	deleteScans := func() {
 		waitSynced(t, u.ctx, u.cluster, u.desktop)
-		u.seeNo("held for approval")
+		u.seeNo("need approval")
 		must(t, os.Rename(treePath(u.desktop, "scans"), filepath.Join(t.TempDir(), "scans")))
-		u.see("held for approval")
+		u.see("need approval")
 	}
 	deleteScans()
 	u.audit("held")
 	u.click("Revert", "Revert")
-	u.see("The changes were reverted")
+	u.see("files are back.")
 	u.expect("scans/0007.txt", "7")
 	deleteScans()
 	u.click("Review and approve")
