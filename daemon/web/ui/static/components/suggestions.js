@@ -26,6 +26,7 @@ import { ResumeReplacedDialog } from "./replaced.js";
 import { RollbackDialog } from "./restore.js";
 import { RevokeShareDialog } from "./revoked.js";
 import { ForgetDialog } from "./stillsynced.js";
+import { UnignoredDialog } from "./unignored.js";
 import { UndoDialog } from "./undo.js";
 import { FinishDialog } from "./upgrade.js";
 
@@ -217,6 +218,10 @@ const actions = {
   "lockstep folder pause": () => ({ label: "Pause", verb: "choose" }),
   "lockstep folder resume": ([name]) => ifSynced(name, dialog("Resume", remedies.UnpauseDialog, { name })),
   "lockstep folder forget": ([name]) => ifSynced(name, dialog("Stop syncing ignored files…", ForgetDialog, { name })),
+  "lockstep folder unignored --keep-private": ([name]) =>
+    ifSynced(name, dialog("Keep private…", UnignoredDialog, { name, decision: "keep_private" })),
+  "lockstep folder unignored --send": ([name]) =>
+    ifSynced(name, dialog("Send…", UnignoredDialog, { name, decision: "send" })),
   "lockstep folder free": ([place]) => tab("Space", "space", place),
   "lockstep folder keep": keepPath,
   "lockstep folder restore": ([name]) => dialog(`Restore ${name}…`, remedies.RestoreFolderDialog, { name }),
