@@ -365,7 +365,8 @@ power loss may have damaged, and files changed on a receive-only machine.
 The deletions that got through before the rest was held are undone too.
 
 Local files that are replaced are moved to .lockstep/reverted in the folder, and
-stay there until you delete them.
+stay there until you delete them. History keeps them as set aside, so your other
+machines can read them.
 
 If the folder was restored from a backup, this lets it catch up with the other
 machines. Files that you have edited or created since are kept and synced.`,

@@ -76,7 +76,7 @@ them.`,
 		Effect: `
 With send, other machines' changes are not applied here, apart from those
 to .lockstepignore files. With receive, local changes are neither sent nor
-overwritten. The default is both.`,
+overwritten, but history keeps those that you revert. The default is both.`,
 	})
 	SettingOnly = folderSetting(FolderSettingSpec{
 		Key: "only", Scope: ScopeNode, ForGuests: true, MayBeEmpty: true,

@@ -84,7 +84,7 @@ export function RevertDialog({ name }) {
   const describe = (plan) =>
     html`<p>This brings back ${count(plan.restored, "file")} from history.</p>
       ${plan.skipped && html`<p>${skippedByRevert(plan.skipped)}.</p>`}
-      ${plan.displaced > 0 && html`<p>It moves ${count(plan.displaced, "local item")} to <code>.lockstep/reverted</code>.</p>`}`;
+      ${plan.displaced > 0 && html`<p>It moves ${count(plan.displaced, "local item")} to <code>.lockstep/reverted</code>. The history of your own folders keeps them too.</p>`}`;
   return html`<${Dialog}
     title="Revert the changes in ${titleOf(name)}?"
     submit="Revert"
