@@ -31,6 +31,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/guestgate"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/merge/textmerge"
@@ -80,6 +81,9 @@ type Options struct {
 	// Caught blocks until the state machine has applied all that it had before the last stop.
 	Caught func(ctx context.Context) error
 
+	// Claim, if set, is called before the engine touches the directory. If another daemon syncs the directory, Claim
+	// returns the reason with which the engine halts.
+	Claim func() *reason.Reason
 	// HasLeader reports whether this node knows a leader. If it is nil, there always is one. Call
 	// Engine.LeaderChanged when the result changes.
 	HasLeader func() bool
@@ -242,6 +246,11 @@ func (e *Engine) Run(ctx context.Context) error {
 }
 
 func (e *Engine) run(ctx context.Context) error {
+	if e.opts.Claim != nil {
+		if inUse := e.opts.Claim(); inUse != nil {
+			return &HaltError{Reason: inUse, cause: errRootInUse}
+		}
+	}
 	capabilities, err := e.ws.Local.Capabilities(e.ws.ID)
 	if err != nil {
 		return fmt.Errorf("read what the filesystem of %q supports: %w", e.ws.Root, err)

@@ -32,6 +32,8 @@ func (e *HaltError) Unwrap() []error {
 	return []error{reason.Because(reason.Explained(), e.Reason), e.cause}
 }
 
+var errRootInUse = errors.New("another daemon syncs the directory")
+
 // explain converts err to a *HaltError if it can, by examining the root.
 func explain(root string, f id.Folder, err error) error {
 	if restored, ok := errors.AsType[*workspace.RestoredError](err); ok {
@@ -81,19 +83,6 @@ func isDenied(root string) bool {
 	_, err := os.ReadDir(root)
 	return errors.Is(err, fs.ErrPermission)
 }
-
-// Refuse takes the place of Run, and leaves the engine halted for the given reason without touching the directory.
-func (e *Engine) Refuse(why *reason.Reason) {
-	defer close(e.board.stopped)
-	err := &HaltError{Reason: why, cause: errRefused}
-	e.board.update(func(s *snapshot) {
-		s.phase = StateHalted
-		s.err = err
-	})
-	e.ws.Log.Error("folder halted", "root", e.ws.Root, "error", err)
-}
-
-var errRefused = errors.New("the folder was not started")
 
 // Halted reports whether the engine has halted.
 func (e *Engine) Halted() bool { return e.board.get().phase == StateHalted }

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
@@ -107,12 +108,7 @@ func (s *supervisor) supervise(ctx context.Context, r *runner) {
 			return // it was removed
 		}
 		started := time.Now()
-		if inUse := mappings.InUse(s.opts.Home, r.root); inUse != nil {
-			engine.Refuse(inUse)
-		} else {
-			s.prepareRoot(r)
-			_ = engine.Run(ctx) // the engine logs the error and reports it in the status
-		}
+		_ = engine.Run(ctx) // the engine logs the error and reports it in the status
 		s.opts.Changed()
 		if time.Since(started) > maxRetry {
 			pauses.Reset() // It had been healthy.
@@ -140,20 +136,24 @@ func (s *supervisor) supervise(ctx context.Context, r *runner) {
 	}
 }
 
-// prepareRoot claims a folder's directory, and hides its .lockstep directory. The folder can sync without either.
-func (s *supervisor) prepareRoot(r *runner) {
-	own := rootdir.Find(s.opts.Home, r.root).Own()
-	if folder.CheckRoot(own, r.id) == nil { // never write into an unmounted root
-		if err := mappings.Claim(s.opts.Home, r.root); err != nil {
-			s.opts.Log.Warn("cannot write .lockstep/home", "folder", r.id, "root", r.root, "error", err)
+// claim is folder.Options.Claim. It also hides the .lockstep directory. A folder can sync even if nothing is written.
+func (s *supervisor) claim(f id.Folder, root string) *reason.Reason {
+	if inUse := mappings.InUse(s.opts.Home, root); inUse != nil {
+		return inUse
+	}
+	own := rootdir.Find(s.opts.Home, root).Own()
+	if folder.CheckRoot(own, f) == nil { // never write into an unmounted root
+		if err := mappings.Claim(s.opts.Home, root); err != nil {
+			s.opts.Log.Warn("cannot write .lockstep/home", "folder", f, "root", root, "error", err)
 		}
 	}
-	if err := hideFromExplorer(own, r.id); err != nil {
-		s.opts.Log.Warn("cannot hide .lockstep", "folder", r.id, "root", r.root, "error", err)
+	if err := hideFromExplorer(own, f); err != nil {
+		s.opts.Log.Warn("cannot hide .lockstep", "folder", f, "root", root, "error", err)
 	}
-	if err := hideFromGit(own, r.id); err != nil {
-		s.opts.Log.Warn("cannot write .lockstep/.gitignore", "folder", r.id, "root", r.root, "error", err)
+	if err := hideFromGit(own, f); err != nil {
+		s.opts.Log.Warn("cannot write .lockstep/.gitignore", "folder", f, "root", root, "error", err)
 	}
+	return nil
 }
 
 // newRunner creates an engine with the folder's current local settings.
@@ -188,6 +188,7 @@ func (s *supervisor) newRunner(f id.Folder, root string) (*runner, error) {
 		ID: f, Root: root, Self: s.opts.Self, Machine: s.opts.Machine, Local: s.opts.Local, Chunks: s.opts.Chunks,
 		Lane: lane, Peers: s.opts.Objects, Share: s.opts.Share, Wake: wake, Caught: s.folders.WaitReady,
 		Moved: s.opts.Peers.Kick,
+		Claim: func() *reason.Reason { return s.claim(f, root) },
 		Room:  func() error { return diskguard.CheckSpace(s.opts.Home) }, Reserve: s.opts.Reserve,
 		ScanEvery: s.opts.ScanInterval, Log: s.opts.Log,
 		Mode: folder.Mode(set.Mode), Only: only, Paused: paused, OnDisk: set.OnDisk,
