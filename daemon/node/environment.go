@@ -53,14 +53,12 @@ func (env *environment) loadIdentity() error {
 	return nil
 }
 
-// guardHome abandons the node if its home directory is lost. An orderly shutdown could hang, because the stores
-// cannot write their files.
-func (env *environment) guardHome(ctx context.Context) error {
-	err := env.watch.AwaitLoss(ctx)
-	if err != nil {
+// guardHome abandons the node if its home directory is lost before ctx is done. An orderly shutdown could hang,
+// because the stores retry the files that they cannot write.
+func (env *environment) guardHome(ctx context.Context) {
+	if err := env.watch.AwaitLoss(ctx); err != nil {
 		env.fatal(err)
 	}
-	return err
 }
 
 // reportCorruption returns the callback with which an open store stops the node and has itself quarantined.

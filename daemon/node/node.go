@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -50,6 +51,12 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 	}
 	defer func() { err = env.role.stopped(err) }()
 
+	// The guard outlasts the stores. The loss may stop another component first, and closing them would then hang.
+	guardCtx, stopGuard := context.WithCancel(context.WithoutCancel(ctx))
+	var guard sync.WaitGroup
+	defer guard.Wait()
+	defer stopGuard()
+
 	stores, err := openStores(env, env.home.MetaDir())
 	if err != nil {
 		return err
@@ -77,6 +84,7 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
+	guard.Go(func() { env.guardHome(guardCtx) }) // All stores exist by now.
 	// Once they are running, Raft and the transport close themselves.
 	abort := func(err error) error { return errors.Join(err, consensus.raft.Close(), listener.Close()) }
 
@@ -152,7 +160,6 @@ func (n *node) serve(ctx context.Context, serveAPI func(context.Context, api.Han
 	services, servicesCtx := errgroup.WithContext(ctx)
 	startAll(servicesCtx, services,
 		func(ctx context.Context) error { return n.waitForFailure(ctx, networkCtx.Done()) },
-		n.guardHome,
 		n.runCluster,
 		func(ctx context.Context) error { return n.detector.FindOriginal(ctx, n.previousAddresses) },
 		joinServer.Run,
