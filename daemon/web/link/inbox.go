@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -88,6 +89,10 @@ func (v *visit) receive(ctx context.Context) (received int, _ error) {
 	}
 }
 
+// shortcutName matches the files that Explorer acts on as soon as it shows their directory. For example, it signs in
+// to the server that such a file names as the place of its icon.
+var shortcutName = regexp.MustCompile(`(?i)\.(lnk|url|scf|library-ms|searchConnector-ms)$`)
+
 // uploadName turns the name that a visitor gave into one that is harmless on every system. The file
 // is never hidden, because programs obey hidden files and people overlook them.
 func uploadName(given string) string {
@@ -95,6 +100,9 @@ func uploadName(given string) string {
 	name := archive.SafeName(display(base))
 	if strings.HasPrefix(name, ".") {
 		name = "_" + name
+	}
+	if shortcutName.MatchString(name) {
+		name += "_"
 	}
 	// A visitor cannot be expected to know that "travel-journal" looks like part of a database.
 	// Some names are refused for their end, and others for their start.

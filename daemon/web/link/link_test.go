@@ -48,6 +48,8 @@ func TestUploadName(t *testing.T) {
 	for given, want := range map[string]string{
 		"photo.jpg": "photo.jpg", "../../x": "x", `C:\Users\x.txt`: "x.txt", "..": "_._", "/": "_", ".envrc": "_.envrc",
 		"nul.txt": "_nul.txt", "a:b": "a_b", "a\u202egpj.exe": "a\ufffdgpj.exe", "a\n\xff": "a\ufffd\ufffd",
+		"cv.pdf.LNK": "cv.pdf.LNK_", "a.url": "a.url_", "a.scf": "a.scf_", "a.library-ms": "a.library-ms_",
+		"a.searchConnector-ms": "a.searchConnector-ms_", "a.lnk. ": "a.lnk._", "lnk": "lnk", "a.url.txt": "a.url.txt",
 	} {
 		if got := uploadName(given); got != want {
 			t.Errorf("uploadName(%q) = %q, want %q", given, got, want)
