@@ -21,8 +21,6 @@ const (
 	quickStrandedSearch = 100 * time.Millisecond
 	// strandedRestFactor is how many times its duration a slower search is followed by a pause.
 	strandedRestFactor = 20
-	// maxStrandedRest limits that pause.
-	maxStrandedRest = 15 * time.Second
 	// strandedRecheck is how often the search is repeated while there are unsent files. Peers would
 	// otherwise keep reporting files that the user has moved.
 	strandedRecheck = 2 * time.Second
@@ -107,7 +105,7 @@ func (ss *StrandedSearch) run(ctx context.Context) error {
 		close(done)
 		if took := time.Since(start); took > quickStrandedSearch {
 			ss.resting.Store(true)
-			if ctxutil.Sleep(ctx, min(strandedRestFactor*took, maxStrandedRest)) != nil {
+			if ctxutil.Sleep(ctx, strandedRestFactor*took) != nil {
 				return nil
 			}
 			ss.resting.Store(false)

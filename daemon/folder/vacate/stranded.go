@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// maxExamined limits the paths that FindStranded examines.
+	// maxExamined limits the paths that FindStranded examines in excluded directories that have never synced.
+	// Elsewhere it has no limit, because a file that it missed could be unsent work.
 	maxExamined = 10_000
 	// maxCompared limits the bytes that it reads to recognize copies whose time has changed.
 	maxCompared = 16 << 20
@@ -26,7 +27,7 @@ var errStop = errors.New("stop")
 
 // Stranded describes the files on disk that would sync if the "only" setting included them.
 type Stranded struct {
-	// Files is a lower bound, because the search is limited.
+	// Files is a lower bound unless Unsent is true, because the search for other files is limited.
 	Files int
 	// Path is the topmost excluded path at or above the first of them.
 	Path id.Path
@@ -61,7 +62,7 @@ func FindStranded(ctx context.Context, ws *workspace.Workspace, only, unignored 
 	s := search{ws: ws, fs: f, folder: view.In(ws.ID), only: only, unignored: unignored, unsent: Stranded{Unsent: true}}
 	// Breadth first, so that one large directory tree does not hide the others.
 	queue := []id.Path{""}
-	for len(queue) > 0 && s.examined < maxExamined {
+	for len(queue) > 0 {
 		if err := ctx.Err(); err != nil {
 			return Stranded{}, err
 		}
@@ -79,20 +80,27 @@ func FindStranded(ctx context.Context, ws *workspace.Workspace, only, unignored 
 
 // visit counts the stranded files in dir, and returns the subdirectories to search.
 func (s *search) visit(dir id.Path) (subdirs []id.Path, err error) {
+	isLimited, err := s.hasNeverSynced(dir)
+	if err != nil {
+		return nil, err
+	}
+	if isLimited && s.examined >= maxExamined {
+		return nil, nil
+	}
 	names, err := s.fs.ReadDir(dir)
 	if err != nil {
 		return nil, nil
 	}
 	s.rules.Put(dir, watcher.ReadRules(s.fs, dir))
 	rules := s.rules.In(dir)
+	if isLimited {
+		names = names[:min(len(names), maxExamined-s.examined)]
+		s.examined += len(names)
+	}
 	for _, name := range names {
 		p := dir.Join(name)
 		if name == ignore.Name || id.IsReserved(string(p)) || s.only.IncludesAllOf(p) {
 			continue
-		}
-		s.examined++
-		if s.examined > maxExamined {
-			break
 		}
 		st, err := s.fs.Lstat(p)
 		if err != nil {
@@ -113,11 +121,29 @@ func (s *search) visit(dir id.Path) (subdirs []id.Path, err error) {
 	return subdirs, nil
 }
 
-func (s *search) count(p id.Path, st vfs.Stat) error {
-	place := p
-	for !s.only.Includes(place.Dir(), true) {
-		place = place.Dir()
+// hasNeverSynced reports whether dir is in an excluded place that the folder has never had.
+func (s *search) hasNeverSynced(dir id.Path) (bool, error) {
+	if s.only.Includes(dir, true) {
+		return false, nil
 	}
+	wasSynced, err := s.wasSynced(s.placeOf(dir))
+	return !wasSynced, err
+}
+
+// placeOf returns the topmost excluded path at or above the excluded path p.
+func (s *search) placeOf(p id.Path) id.Path {
+	for !s.only.Includes(p.Dir(), true) {
+		p = p.Dir()
+	}
+	return p
+}
+
+func (s *search) wasSynced(p id.Path) (bool, error) {
+	return s.anyVersion(p, func(entry.Entry) bool { return true })
+}
+
+func (s *search) count(p id.Path, st vfs.Stat) error {
+	place := s.placeOf(p)
 	unsent, err := s.isUnsent(place, p, st)
 	if err != nil {
 		return err
@@ -135,7 +161,7 @@ func (s *search) count(p id.Path, st vfs.Stat) error {
 
 // isUnsent decides Stranded.Unsent for the file p in the excluded place.
 func (s *search) isUnsent(place, p id.Path, st vfs.Stat) (bool, error) {
-	wasSynced, err := s.anyVersion(place, func(entry.Entry) bool { return true })
+	wasSynced, err := s.wasSynced(place)
 	if err != nil || !wasSynced {
 		return false, err
 	}

@@ -1,8 +1,10 @@
 package vacate_test
 
 import (
+	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/ingest"
@@ -139,4 +141,25 @@ func TestFindStranded(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A search that gave up early would let the folder count as in sync.
+func TestUnsentWorkIsFoundBehindManyFiles(t *testing.T) {
+	var many strings.Builder
+	for i := range 10_001 {
+		fmt.Fprintf(&many, " b/%d=", i)
+	}
+	foldertest.Run(t, func(t *testing.T, f *foldertest.Folder) {
+		given(f, "write d/e/a=1")
+		f.Edit("write d/e/work=1" + many.String())
+		for _, patterns := range []string{"*,!e", "*,!/b,!/d/e"} {
+			only, err := ignore.ParseOnly(patterns)
+			f.Must(err)
+			got, err := vacate.FindStranded(t.Context(), f.Workspace, only, nil)
+			f.Must(err)
+			if want := (vacate.Stranded{Files: 1, Path: "d/e", Unsent: true}); got != want {
+				t.Errorf("only=%s: got %+v, want %+v", patterns, got, want)
+			}
+		}
+	})
 }
