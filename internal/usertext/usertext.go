@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"unicode/utf8"
 
@@ -55,17 +54,4 @@ func Decode(data []byte) (string, error) {
 func notText(before, cause string) error {
 	line := strings.Count(before, "\n") + 1
 	return fmt.Errorf("line %d is %w: %s; type that line again and save the file as UTF-8", line, ErrNotText, cause)
-}
-
-// ReadFile reads and decodes a file. Its errors name the file.
-func ReadFile(path string) (string, error) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return "", err
-	}
-	text, err := Decode(data)
-	if err != nil {
-		return "", fmt.Errorf("read %s: %w", path, err)
-	}
-	return text, nil
 }
