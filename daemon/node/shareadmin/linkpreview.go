@@ -20,7 +20,9 @@ func (s *Service) previewLink(ctx context.Context, action string, r api.ShareLin
 	if err != nil {
 		return api.ShareLink{}, err
 	}
-	shows, err := s.countShown(ctx, subject)
+	v := s.opts.Machine.View()
+	defer v.Close()
+	shows, err := countShown(ctx, v.In(subject.folder.ID), subject)
 	if err != nil {
 		return api.ShareLink{}, fmt.Errorf("%s: count the files in %s: %w", action, r.Target, err)
 	}
@@ -29,11 +31,8 @@ func (s *Service) previewLink(ctx context.Context, action string, r api.ShareLin
 }
 
 // countShown counts the files that a link's visitors would see. Package access hides the others from them.
-func (s *Service) countShown(ctx context.Context, subject linkSubject) (api.LinkContent, error) {
+func countShown(ctx context.Context, folder *meta.FolderView, subject linkSubject) (api.LinkContent, error) {
 	shows := api.LinkContent{Private: subject.folder.Person() != ""}
-	v := s.opts.Machine.View()
-	defer v.Close()
-	folder := v.In(subject.folder.ID)
 	head, err := folder.Head()
 	if err != nil {
 		return shows, err
