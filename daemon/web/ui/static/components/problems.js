@@ -216,6 +216,7 @@ function remedy(problem, status, hint = "") {
       actions: spaceLinks,
     };
   }
+  if (detail === "remote_overdue") return { actions: link("#/backup", "See your backups") };
   switch (cause.code) {
     case "paused":
       return { hint: "", actions: html`<${PauseButton} folder=${folder} />` };
@@ -277,6 +278,12 @@ function remedy(problem, status, hint = "") {
             html`<button onClick=${() => openDialog(TakeOverDialog, {})}>Replace the original</button>`,
             html`<button onClick=${() => openDialog(ResumeDialog, {})}>It was never copied</button>`,
           ],
+        };
+      }
+      if (detail === "stopped_history_lost") {
+        return {
+          message: "Syncing has stopped, because this machine has lost its history. Your files are untouched",
+          hint: "Run `lockstep machine leave` and tick Leave anyway. Then set this machine up again, from a backup if you have one",
         };
       }
       if (["stopped_disk_full", "awaiting_room"].includes(detail)) return {};
