@@ -4,16 +4,11 @@ import (
 	"context"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
-	"github.com/lockstep-sync/lockstep/daemon/folder/repair/aside"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
-
-func (e *Engine) newAsideRecorder() *aside.Recorder {
-	return aside.New(e.ws, aside.Options{Rule: e.scope.strictestRule, Level: e.scope.level, Queue: e.inbox.queue})
-}
 
 // RecordSetAside queues the files that have been set aside, which otherwise happens in the background. It needs no
 // quorum, and does nothing unless the folder is syncing.

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/deleteguard"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/outbox"
+	"github.com/lockstep-sync/lockstep/daemon/folder/repair/aside"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/integrity"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/recovery"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/restoreguard"
@@ -44,7 +45,7 @@ func (e *Engine) assemble() {
 	e.unignored = &unignored{ws: ws, watch: e.watch, changed: make(chan struct{}, 1)}
 	e.scope = newScope(ws, e.watch, o)
 	e.census = newCensus(ws, e.watch, e.scope, e.board)
-	e.aside = e.newAsideRecorder()
+	e.aside = aside.New(e.ws, aside.Options{Rule: e.scope.strictestRule, Level: e.scope.level, Queue: e.inbox.queue})
 	e.recovery = recovery.NewGuard(ws, vfs.BootTime())
 	e.puller = pull.New(pull.Options{
 		Workspace: ws, Peers: o.Peers, Share: o.Share, Includes: e.scope.includes, ReceiveOnly: receiveOnly,

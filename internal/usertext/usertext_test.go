@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/lockstep-sync/lockstep/internal/test/textforms"
 	"github.com/lockstep-sync/lockstep/internal/usertext"
@@ -39,4 +40,25 @@ func TestWhatIsNotTextIsRefusedWithItsCause(t *testing.T) {
 			t.Errorf("%s: %q does not name line 2 and %q", name, err, test.cause)
 		}
 	}
+}
+
+// What is accepted is text, and means the same in UTF-16.
+func FuzzDecode(f *testing.F) {
+	for _, data := range textforms.Readable("résumé\n") {
+		f.Add(data)
+	}
+	f.Add(textforms.Mixed("one\n", "two"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		text, err := usertext.Decode(data)
+		if err != nil {
+			return
+		}
+		if !utf8.ValidString(text) || strings.Contains(text, "\x00") {
+			t.Fatalf("%q gives %q", data, text)
+		}
+		again, err := usertext.Decode(textforms.Readable(text)["UTF-16LE"])
+		if err == nil && again != text {
+			t.Errorf("%q becomes %q", text, again)
+		}
+	})
 }
