@@ -11,7 +11,7 @@ var withoutFailpoint = map[string][]string{
 	"touches only Lockstep's own files": {
 		"openCrashLog", "runCommit", "mergeWithTool", "write",
 	},
-	"never replaces an existing entry": {"ensureFolder", "writeManPages"},
+	"never replaces an existing entry": {"createDirectory", "writeManPages"},
 }
 
 // A function that modifies the user's files must first hit a failpoint, so that tests can
