@@ -64,6 +64,9 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 	if err != nil {
 		return page, err
 	}
+	if !r.Deleted {
+		self.Entry = revisions.EntryAt(self, c.Revision)
+	}
 	listsDeleted := r.Deleted && self.Revision != 0
 	if p != "" && self.Entry.Kind == entry.Absent && !listsDeleted {
 		return page, s.resolver.NotExistError(v, f, p, c.Revision)

@@ -34,3 +34,16 @@ func TestLogListsWhatWasSetAside(t *testing.T) {
 		}
 	}
 }
+
+// The browser looks a version up like this before it shows or downloads it.
+func TestListFindsAVersionThatWasSetAside(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	fx.SetAside("put d/a 0")
+	fx.Commit("put d/a 1")
+	r := api.ListRequest{Target: docs("aside-r1/d/a"), Rev: api.Rev{Kind: api.RevNumber, Number: 1}}
+	page, err := fx.List(t.Context(), r)
+	if err != nil || len(page.List) != 1 || page.List[0].Kind != "file" {
+		t.Errorf("got %+v, %v", page, err)
+	}
+}
