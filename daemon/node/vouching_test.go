@@ -175,6 +175,15 @@ func (f onlyCopyFixture) loseObject() (bringBack func()) {
 	return bringBack
 }
 
+func TestWaitForCopiesFailsWhileACurrentFileIsLost(t *testing.T) {
+	f := newOnlyCopyFixture(t)
+	f.loseObject()
+	_, err := api.OpWait.Call(f.ctx, f.n.api(), api.WaitRequest{Copies: 1, Timeout: time.Minute})
+	if err == nil || !strings.Contains(err.Error(), "could not obtain") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestReturnedObjectIsNoLongerLost(t *testing.T) {
 	f := newOnlyCopyFixture(t)
 	f.loseObject()()

@@ -241,7 +241,7 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 		}
 		state := w.cluster.replication(f, name, r)
 		if !state.UnderReplicated {
-			return &state, nil
+			return &state, w.checkNoneLost(f, state)
 		}
 		if n > planned && ctx.Err() == nil {
 			if offersKnown {
@@ -272,6 +272,23 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 			return nil, waitTimedOut(name, state.Reasons[0]).WithHint("%s", render.Text(causes...))
 		}
 	}
+}
+
+// checkNoneLost fails if a current file of f is lost. A keeper counts as complete without a version that no machine has,
+// because waiting would not bring that back. That must not vouch for a file that the folder still lists.
+func (w *Waiter) checkNoneLost(f id.Folder, state api.Replication) error {
+	v := w.reporter.Machine.View()
+	defer v.Close()
+	lost, err := countLost(v, f)
+	if err != nil || lost == 0 {
+		return err
+	}
+	var keepers []string
+	for _, k := range state.Keepers {
+		keepers = append(keepers, k.Name)
+	}
+	name := w.folders.Name(f)
+	return waitFailed(name, reason.KeepersIncomplete(name, keepers))
 }
 
 // plannedCopies returns how many keepers a folder has or is meant to get.
