@@ -77,6 +77,9 @@ func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
 	if err != nil {
 		return err
 	}
+	if r.Folder != "" && isStoredElsewhere(doc.VerifyResult) {
+		return storedElsewhere(doc.VerifyResult, r.Folder)
+	}
 	if a.out.JSON {
 		err = output.PrintJSON(a.out.Stdout, doc)
 	} else {
@@ -86,6 +89,21 @@ func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
 		return err
 	}
 	return verifyOutcome(doc.VerifyResult, unrepairedInBackups, r.Repair)
+}
+
+// isStoredElsewhere reports whether a check has passed only because others store the content that it was to read.
+func isStoredElsewhere(v api.VerifyResult) bool {
+	hasSkipped := len(v.OnPeers) > 0 || v.InBackups > 0
+	return hasSkipped && v.Files == 0 && v.Backups == 0 && v.Problems == 0
+}
+
+// storedElsewhere returns the error that sends the user to a machine that can check a folder.
+func storedElsewhere(v api.VerifyResult, folder string) error {
+	machine := "the machine that stores its history, which `lockstep status` names"
+	if len(v.OnPeers) > 0 {
+		machine = v.OnPeers[0].Node
+	}
+	return fmt.Errorf("verify: this machine does not have the files of %q, so it cannot check them; run the same command on %s", folder, machine)
 }
 
 // verifyOutcome returns an error if problems were found or, with repair, if any remain.
@@ -171,7 +189,7 @@ func verifySummary(v api.VerifyResult) string {
 			output.Plural(uint64(v.HeadersOnly), "revision", "revisions"))
 	}
 	for _, e := range v.OnPeers {
-		versions := output.Plural(uint64(e.Versions), "old version", "old versions")
+		versions := output.Plural(uint64(e.Versions), "version", "versions")
 		if e.Online {
 			line("skipped the content of %s from machine %s, which this machine does not keep", versions, e.Node)
 		} else {

@@ -31,7 +31,7 @@ func TestVerify(t *testing.T) {
 		return res, nil
 	})
 	out := w.run(t, 0, "verify")
-	for _, want := range []string{"checked 2 files (3.0 MiB), 1 pack (9 objects), 4 revisions, 5 versions\n", "skipped 1 file being modified", "skipped the content of 3 old versions from machine b, which this machine",
+	for _, want := range []string{"checked 2 files (3.0 MiB), 1 pack (9 objects), 4 revisions, 5 versions\n", "skipped 1 file being modified", "skipped the content of 3 versions from machine b, which this machine",
 		"\ndocs: 2 paths not synced yet (not corruption; see `lockstep status`)\n", "\npics: revision 9 not synced yet (not corruption; see `lockstep status`)\n", "no problems found\n"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in %s", want, out)
@@ -109,5 +109,17 @@ func TestWriteScrub(t *testing.T) {
 		if sb.String() != want {
 			t.Errorf("got %q, want %q", sb.String(), want)
 		}
+	}
+}
+
+func TestVerifyFailsForAFolderThatIsStoredElsewhere(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	api.OpVerify.Handle(w.fake, func(context.Context, api.VerifyRequest, func(api.VerifyItem) error) (api.VerifyResult, error) {
+		return api.VerifyResult{Revisions: 4, Versions: 4, OnPeers: []api.VerifyPeer{{Node: "desk", Online: true, Versions: 4}}}, nil
+	})
+	out := w.run(t, 1, "verify", "docs")
+	if strings.Contains(out, "no problems found") || !strings.Contains(w.err.String(), "on desk") {
+		t.Errorf("got %q and %q", out, w.err.String())
 	}
 }
