@@ -379,6 +379,8 @@ machines. Files that you have edited or created since are kept and synced.`,
 	return cmd
 }
 
+const setAsideNote = "in a folder of your own, history keeps such files too, where your other machines can read them"
+
 func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) error {
 	svc, err := a.daemon.service()
 	if err != nil {
@@ -402,6 +404,9 @@ func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) err
 		fmt.Fprintf(a.out.Stdout, "%s: would move %s with local changes to .lockstep/reverted\n", title, output.Plural(uint64(res.Displaced), "path", "paths"))
 	case res.Displaced > 0:
 		fmt.Fprintf(a.out.Stdout, "%s: moved %s with local changes to %s\n", title, output.Plural(uint64(res.Displaced), "path", "paths"), output.Printable(res.DisplacedDir))
+	}
+	if res.Displaced > 0 {
+		fmt.Fprintln(a.out.Stdout, setAsideNote)
 	}
 	return nil
 }

@@ -117,8 +117,8 @@ func TestFolderOperations(t *testing.T) {
 		{"allow docs", "docs: deleted 812 files on all machines (still available in history)\n"},
 		{"allow docs --dry-run", "docs: would delete 812 files on all machines (still available in history)\n"},
 		{"allow docs --json", `{"name":"docs","id":"","deletes":812,"restored":0,"dry_run":false}` + "\n"},
-		{"revert docs", "docs: 1 file is back\ndocs: moved 2 paths with local changes to /w/.lockstep/reverted/x\n"},
-		{"revert docs --dry-run", "docs: would restore 1 file from history\ndocs: would move 2 paths with local changes to .lockstep/reverted\n"},
+		{"revert docs", "docs: 1 file is back\ndocs: moved 2 paths with local changes to /w/.lockstep/reverted/x\n" + setAsideNote + "\n"},
+		{"revert docs --dry-run", "docs: would restore 1 file from history\ndocs: would move 2 paths with local changes to .lockstep/reverted\n" + setAsideNote + "\n"},
 		{"revert docs --json", `{"name":"docs","id":"","restored":1,"displaced":2,"displaced_dir":"/w/.lockstep/reverted/x","dry_run":false}` + "\n"},
 	} {
 		if got := w.run(t, 0, append([]string{"folder"}, strings.Fields(c.args)...)...); got != c.want {

@@ -159,7 +159,7 @@ var (
 	})
 	CreatedLocally = define("created_locally", Message{
 		Text:   "it was created on this receive-only machine",
-		Advice: "`lockstep folder revert {folder}` moves it to .lockstep/reverted",
+		Advice: "`lockstep folder revert {folder}` moves it to .lockstep/reverted, and in a folder of your own also into history",
 	})
 	ChangedLocally = define("changed_locally", Message{
 		Text:   "it was changed on this receive-only machine",
