@@ -50,7 +50,7 @@ func ReadHeld(f vfs.FS) (Held, error) {
 		var inode uint64
 		var p string
 		if _, err := fmt.Sscanf(line, heldLine, &inode, &p); err != nil {
-			return nil, fmt.Errorf("read %s, which lists files that must not be sent: %w", ignore.HeldFile, err)
+			return nil, fmt.Errorf("%s, which lists files that must not be sent, is damaged (%w); ignore your private files, and then delete it", ignore.HeldFile, err)
 		}
 		held[id.Path(p)] = inode
 	}

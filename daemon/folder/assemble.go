@@ -70,6 +70,7 @@ func (e *Engine) assemble() {
 		ReceiveOnly: e.scope.receiveOnly,
 		Selection:   e.scope.selection.Load,
 		Applied:     func() id.Revision { return e.board.get().applied },
+		BeforeAside: e.unignored.holdBeforeAside,
 		HaltCause:   func() error { return e.board.get().err },
 	})
 	e.ingest = ingest.Options{

@@ -126,6 +126,11 @@ func (e *Engine) Revert(ctx context.Context, dryRun bool) (out revert.Result, er
 		if out.Awaited, err = changedFiles(e.ws, paths); err != nil {
 			return err
 		}
+		if !dryRun {
+			if err := l.unignored.holdBeforeAside(paths); err != nil {
+				return err
+			}
+		}
 		if err := out.Apply(e.ws, paths, intact, dryRun); err != nil {
 			return err
 		}

@@ -25,9 +25,9 @@ var ErrUnignoredChanged = errors.New("the list of files has changed, so nothing 
 
 // unignored holds back the files that were ignored until a change from elsewhere took their rule away.
 //
-// The puller calls hold just before it installs such a change. A change that the user makes on this disk does not
-// pass the puller, so it holds nothing. The watcher treats a held path as ignored, and ignore.HeldFile keeps the
-// holds across restarts.
+// The puller calls hold just before it installs such a change, and whatever sets an ignore file aside to make room for
+// the head's calls holdBeforeAside. A change that the user makes on this disk passes neither, so it holds nothing.
+// The watcher treats a held path as ignored, and ignore.HeldFile keeps the holds across restarts.
 //
 // hold belongs to the job that is being installed. The rest belongs to the loop, while no job is.
 type unignored struct {
@@ -72,6 +72,28 @@ func (u *unignored) hold(f vfs.FS, c watcher.Change) error {
 	return u.store(f)
 }
 
+// holdBeforeAside durably holds the paths that are ignored only by the rule files among paths.
+func (u *unignored) holdBeforeAside(paths []id.Path) error {
+	c := watcher.Change{Rules: map[id.Path]*ignore.Rules{}}
+	for _, p := range paths {
+		if p.Base() == ignore.Name {
+			c.Rules[p.Dir()] = nil
+		}
+	}
+	if len(c.Rules) == 0 {
+		return nil
+	}
+	if err := u.load(); err != nil { // A restore may have replaced ignore.HeldFile.
+		return err
+	}
+	f, err := u.ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return u.hold(f, c)
+}
+
 func (u *unignored) store(f vfs.FS) error {
 	data := u.watch.Held().Encode()
 	if bytes.Equal(data, u.stored) {
@@ -86,6 +108,12 @@ func (u *unignored) store(f vfs.FS) error {
 
 // noteChange asks for a review, because the disk, the rules or the synced tree have changed.
 func (u *unignored) noteChange() { u.isStale = u.isStale || u.watch.IsHolding() }
+
+// hurry asks for a review without the usual rest, because the user is waiting for it.
+func (u *unignored) hurry() {
+	u.noteChange()
+	u.restUntil = time.Now()
+}
 
 // deadline returns when review is due, or zero if it is not.
 func (u *unignored) deadline() time.Time {

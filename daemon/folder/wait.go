@@ -230,7 +230,7 @@ func (e *Engine) retryAndWait(ctx context.Context, revision id.Revision) error {
 	}
 	err := e.inbox.tell(ctx, func(l *loop) {
 		l.pulls.Retry(materialize.Raced, materialize.Busy, materialize.Missing, materialize.Blocked, materialize.NoSpace)
-		l.unignored.noteChange()
+		l.unignored.hurry()
 	})
 	if err != nil {
 		return err

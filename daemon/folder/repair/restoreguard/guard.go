@@ -40,6 +40,8 @@ type Options struct {
 	Caught func(context.Context) error
 	// Recover finishes the changes to the disk that were interrupted.
 	Recover func(context.Context) error
+	// BeforeAside is called with the outdated paths, which may include ignore files, before they are set aside.
+	BeforeAside func([]id.Path) error
 }
 
 // Guard protects one folder. The engine calls Check, Begin, CatchUpMoved, Run and Stop in that order.
@@ -285,6 +287,9 @@ func (g *Guard) catchUp(ctx context.Context, backup recovery.Backup, queue *outb
 	}
 	out.Sent = retraction.Files
 	if out.Difference, err = backup.Adopt(ctx, g.ws); err != nil {
+		return out, err
+	}
+	if err := g.opts.BeforeAside(out.Outdated.Roots); err != nil {
 		return out, err
 	}
 	if out.Where, err = revert.SetAside(g.ws, out.Outdated.Roots); err != nil {
