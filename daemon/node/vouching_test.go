@@ -203,7 +203,9 @@ func TestOnlyConfirmedLossesAreRemoved(t *testing.T) {
 	}
 	awaitBackup := func() {
 		_, err := api.OpWait.Call(f.ctx, f.n.api(), api.WaitRequest{Copies: 1, Timeout: time.Minute})
-		f.must(err)
+		if err != nil && !strings.Contains(err.Error(), "could not obtain") { // It has all but the lost film.
+			t.Fatal(err)
+		}
 		waitUntil(t, "the backup to work", func() bool { return len(f.n.backups.Down()) == 0 })
 	}
 	bringBack := f.loseObject()

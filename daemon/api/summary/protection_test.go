@@ -30,14 +30,13 @@ func TestNoticesOfBrokenProtectionAreProblems(t *testing.T) {
 	}
 }
 
-func TestHistoryThatNobodyStoresIsAProblem(t *testing.T) {
+// The first revision of a folder can be committed before any machine has offered to store its history.
+func TestANewFolderWithoutKeepersIsNoProblem(t *testing.T) {
 	t.Parallel()
 	copies := &api.Replication{Reasons: []*reason.Reason{reason.NoKeepers("docs")}}
-	for head, want := range map[uint64]int{0: 0, 1: 1} {
-		folder := api.FolderStatus{Name: "docs", HeadRevision: head, Replication: copies}
-		st := api.Status{Cluster: api.ClusterStatus{HasQuorum: true}, Folders: []api.FolderStatus{folder}}
-		if got := Problems(st, time.Now()); len(got) != want {
-			t.Errorf("revision %d gives the problems %v, want %d", head, got, want)
-		}
+	folder := api.FolderStatus{Name: "docs", HeadRevision: 1, Replication: copies}
+	st := api.Status{Cluster: api.ClusterStatus{HasQuorum: true}, Folders: []api.FolderStatus{folder}}
+	if got := Problems(st, time.Now()); len(got) > 0 {
+		t.Errorf("got the problems %v", got)
 	}
 }

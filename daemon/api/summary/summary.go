@@ -436,10 +436,6 @@ func folderProblems(f api.FolderStatus, now time.Time) (out reasonList) {
 				if !oneCopySuffices(f.Replication) {
 					out = append(out, r)
 				}
-			case reason.NoKeepers.Code():
-				if f.HeadRevision > 0 { // The machines have yet to offer to store a new folder.
-					out = append(out, r)
-				}
 			case reason.KeepersGone.Code(), reason.KeeperFailed.Code(), reason.VersionsUnstored.Code():
 				out = append(out, r)
 			}
