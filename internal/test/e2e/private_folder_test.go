@@ -313,7 +313,7 @@ func TestBrowserLeavesOutAPrivateFolder(t *testing.T) {
 
 	t.Log("a checkpoint has the folder too")
 	u.save(u.desktop, "plan.md", "ours, again")
-	lockstep(t, u.ctx, u.laptop, 0, "wait", "--copies", "2") // Only keepers take checkpoints.
+	lockstep(t, u.ctx, u.laptop, 0, "wait", folderName, "--copies", "2") // Only keepers take checkpoints.
 	lockstep(t, u.ctx, u.laptop, 0, "purge", folderName+":plan.md", "--keep-current", "--yes")
 	lockstep(t, u.ctx, u.laptop, 0, "wait", "--all")
 	u.click("Advanced pages", "Checkpoints")
