@@ -29,7 +29,8 @@ With --repair, corrupt data is replaced from an intact copy on this or another
 machine. Corrupt files are saved in .lockstep/damaged in their folder.
 Corrupt chunks are replaced without --repair too (backups in the background).
 
-The exit code is 5 if problems are found or, with --repair, if any remain.`,
+The exit code is 5 if problems are found or, with --repair, if any remain. It is 1
+if this machine does not have the files of FOLDER, and so cannot check them.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
@@ -77,16 +78,17 @@ func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
 	if err != nil {
 		return err
 	}
-	if r.Folder != "" && isStoredElsewhere(doc.VerifyResult) {
-		return storedElsewhere(doc.VerifyResult, r.Folder)
-	}
+	isUnchecked := r.Folder != "" && isStoredElsewhere(doc.VerifyResult)
 	if a.out.JSON {
 		err = output.PrintJSON(a.out.Stdout, doc)
-	} else {
+	} else if !isUnchecked {
 		_, err = fmt.Fprint(a.out.Stdout, verifySummary(doc.VerifyResult))
 	}
 	if err != nil {
 		return err
+	}
+	if isUnchecked {
+		return storedElsewhere(doc.VerifyResult, r.Folder)
 	}
 	return verifyOutcome(doc.VerifyResult, unrepairedInBackups, r.Repair)
 }

@@ -192,7 +192,12 @@ func TestServerKeepsAnOwnFolder(t *testing.T) {
 		machine.expectWords(0, "wait --all --linearizable")
 		machine.expectWords(0, "status --check")
 		machine.expectWords(0, "status", "sam private; 1 file", "stored on a", "has no backup")
-		if verified := decode[api.VerifyResult](t, machine.output("history verify sam --json")); len(verified.UnderReplicated) > 0 {
+		code := 0
+		if machine.node != server.node { // It has no content to check.
+			code = 1
+		}
+		out := lockstep(t, machine.ctx, machine.node, code, "history", "verify", "sam", "--json")
+		if verified := decode[api.VerifyResult](t, out.Stdout); len(verified.UnderReplicated) > 0 {
 			t.Errorf("verify reports %+v", verified.UnderReplicated)
 		}
 	}
