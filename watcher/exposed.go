@@ -21,10 +21,10 @@ type Change struct {
 }
 
 // Exposed returns the topmost paths that are ignored or held and not indexed, and that no rule would ignore
-// after c. They have the names that they would have then. It reads the rule files from the disk, so it can be
-// called before the first scan.
+// after c, together with the rules that they would lose. They have the names that they would have then. It reads
+// the rule files from the disk, so it can be called before the first scan.
 func (w *Watcher) Exposed(f vfs.FS, c Change) (Held, error) {
-	x := exposure{Change: c, fs: f, index: w.opts.Index, found: Held{}}
+	x := exposure{Change: c, fs: f, index: w.opts.Index, found: newHeld()}
 	for dir, rules := range c.Rules {
 		if rules.OnlyAddsTo(ReadRules(f, dir)) { // That is the usual edit, and a search reads the whole tree.
 			continue
@@ -32,7 +32,7 @@ func (w *Watcher) Exposed(f vfs.FS, c Change) (Held, error) {
 		x.before = w.rulesAbove(f, dir, nil)
 		x.after = w.rulesAbove(f, dir, c.Rules)
 		if err := x.search(dir, dir); err != nil {
-			return nil, err
+			return Held{}, err
 		}
 	}
 	if c.From == "" {
@@ -42,6 +42,11 @@ func (w *Watcher) Exposed(f vfs.FS, c Change) (Held, error) {
 	x.after = w.rulesAbove(f, c.To, c.Rules)
 	if x.before.Empty() && x.after.Empty() { // Rule files inside a directory move with it.
 		return x.found, nil
+	}
+	for dir, rules := range x.before.Former() {
+		if dir.Within(c.From) {
+			x.found.former[dir.Rebase(c.From, c.To)] = rules
+		}
 	}
 	before, after := x.before.In(c.From.Dir()), x.after.In(c.To.Dir())
 	return x.found, x.visit(&before, &after, c.From, c.To)
@@ -135,14 +140,15 @@ func (x exposure) visit(before, after *ignore.Scope, p, moved id.Path) error {
 	if isLasting(after.Match(moved, isDir)) {
 		return nil
 	}
-	if before.Match(p, isDir).Ignored() {
+	if lost := before.Match(p, isDir); lost.Ignored() {
 		recorded, indexed, err := x.index.Lookup(p)
 		if err != nil {
 			return indexError(p, err)
 		}
 		hasPrivateEdit := x.Hostile && !isDir && !recorded.Same(st)
 		if !indexed || hasPrivateEdit {
-			x.found[moved] = inodeAt(x.fs, p.Dir())
+			x.found.paths[moved] = inodeAt(x.fs, p.Dir())
+			x.keepRules(lost, p, moved, isDir)
 			return nil
 		}
 	}
@@ -150,6 +156,17 @@ func (x exposure) visit(before, after *ignore.Scope, p, moved id.Path) error {
 		return x.search(p, moved)
 	}
 	return nil
+}
+
+// keepRules records the rules that p loses, so that they go on holding new files. Its path becomes moved.
+func (x exposure) keepRules(lost ignore.Match, p, moved id.Path, isDir bool) {
+	switch {
+	case p == moved && lost.IgnoredEverywhere() && !lost.Rule.BuiltIn():
+		x.found.former[lost.Dir] = x.before.Get(lost.Dir)
+	case p != moved && p != x.From: // The rule still exists, but names the directory's old place.
+		dir := moved.Dir()
+		x.found.former[dir] = lost.ByName(p, isDir).Before(x.found.former[dir])
+	}
 }
 
 // isLasting reports whether m ignores a path because of a rule. An unusable rule file is about to be repaired, and

@@ -14,75 +14,111 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-// Held has the paths that stay ignored although no rule matches them any more, because the change that took
-// their rule away was not made on this node. Each maps to the inode number of its directory, or to 0 if there is none.
-// That number lets a hold follow its directory through a rename, as an ignore file in the directory would.
-type Held map[id.Path]uint64
+// Held is what stays ignored although no rule matches it any more, because the change that took the rule away was not
+// made on this node.
+type Held struct {
+	paths heldPaths
+	// former has the rules that were taken away, by directory. They hold new files for as long as a path is held.
+	former map[id.Path]*ignore.Rules
+}
 
-// heldLine is the format of a line of ignore.HeldFile: the inode number and the path.
-const heldLine = "%d %q\n"
+// heldPaths maps each held path to the inode number of its directory, or to 0 if there is none. That number lets
+// a hold follow its directory through a rename, as an ignore file in the directory would.
+type heldPaths map[id.Path]uint64
+
+func (h heldPaths) sorted() []id.Path { return slices.Sorted(maps.Keys(h)) }
+
+// The formats of the lines of ignore.HeldFile.
+const (
+	heldLine     = "%d %q\n" // the inode number and the path
+	formerPrefix = "rules "
+	formerLine   = formerPrefix + "%q %q\n" // the directory and the text of the rules
+)
+
+func newHeld() Held { return Held{paths: heldPaths{}, former: map[id.Path]*ignore.Rules{}} }
+
+// IsEmpty reports whether no path is held.
+func (h Held) IsEmpty() bool { return len(h.paths) == 0 }
+
+// AddTo makes set ignore what is held.
+func (h Held) AddTo(set *ignore.Set) {
+	set.Hold(h.paths.sorted())
+	for dir, rules := range h.former {
+		set.KeepFormer(dir, rules)
+	}
+}
 
 // Encode returns the content of ignore.HeldFile.
 func (h Held) Encode() []byte {
 	var data []byte
-	for _, p := range h.Paths() {
-		data = fmt.Appendf(data, heldLine, h[p], string(p))
+	for _, p := range h.paths.sorted() {
+		data = fmt.Appendf(data, heldLine, h.paths[p], string(p))
+	}
+	for _, dir := range slices.Sorted(maps.Keys(h.former)) {
+		data = fmt.Appendf(data, formerLine, string(dir), h.former[dir].Text())
 	}
 	return data
 }
 
 // ReadHeld reads ignore.HeldFile, which need not exist.
 func ReadHeld(f vfs.FS) (Held, error) {
-	held := Held{}
+	held := newHeld()
 	file, err := f.Open(ignore.HeldFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return held, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", ignore.HeldFile, err)
+		return Held{}, fmt.Errorf("read %s: %w", ignore.HeldFile, err)
 	}
 	defer file.Close()
 	data, err := io.ReadAll(file)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", ignore.HeldFile, err)
+		return Held{}, fmt.Errorf("read %s: %w", ignore.HeldFile, err)
 	}
 	for line := range strings.Lines(string(data)) {
-		var inode uint64
-		var p string
-		if _, err := fmt.Sscanf(line, heldLine, &inode, &p); err != nil {
-			return nil, fmt.Errorf("%s, which lists files that must not be sent, is damaged (%w); ignore your private files, and then delete it", ignore.HeldFile, err)
+		if err := held.addLine(line); err != nil {
+			return Held{}, fmt.Errorf("%s, which lists files that must not be sent, is damaged (%w); ignore your private files, and then delete it", ignore.HeldFile, err)
 		}
-		held[id.Path(p)] = inode
 	}
 	return held, nil
 }
 
-// Paths returns the held paths in byte order.
-func (h Held) Paths() []id.Path { return slices.Sorted(maps.Keys(h)) }
+func (h Held) addLine(line string) error {
+	var p, text string
+	if strings.HasPrefix(line, formerPrefix) {
+		_, err := fmt.Sscanf(line, formerLine, &p, &text)
+		h.former[id.Path(p)] = ignore.Parse([]byte(text))
+		return err
+	}
+	var inode uint64
+	_, err := fmt.Sscanf(line, heldLine, &inode, &p)
+	h.paths[id.Path(p)] = inode
+	return err
+}
 
 // Held returns a copy of the holds.
 func (w *Watcher) Held() Held {
 	w.rules.mu.RLock()
 	defer w.rules.mu.RUnlock()
-	return maps.Clone(w.rules.held)
+	return Held{paths: maps.Clone(w.rules.held), former: w.rules.set.Former()}
 }
 
-// Hold makes the watcher ignore more paths. The caller stores them; see Held.Encode.
+// Hold makes the watcher ignore more. The caller stores the holds; see Held.Encode.
 func (w *Watcher) Hold(more Held) {
-	if len(more) == 0 {
+	if more.IsEmpty() {
 		return
 	}
 	r := &w.rules
 	r.mu.Lock()
 	if r.held == nil {
-		r.held = Held{}
+		r.held = heldPaths{}
 		r.heldNames = map[uint64]map[string]bool{}
 	}
-	for p, inode := range more {
+	for p, inode := range more.paths {
 		r.held[p] = inode
 		r.noteHeldName(p, inode)
 	}
-	r.set.Hold(more.Paths())
+	more.AddTo(&r.set)
 	r.active.Store(true)
 	r.mu.Unlock()
 	w.noteHeldChange()
@@ -99,18 +135,44 @@ func (r *rules) noteHeldName(p id.Path, inode uint64) {
 	r.heldNames[inode][p.Base()] = true
 }
 
-// Release ends the holds of paths. It does not look for the files; call RecheckTree for that.
-func (w *Watcher) Release(paths []id.Path) {
+// Approve ends the holds of paths, which the user wants to send. If those are the last that wait for a decision,
+// the former rules end too.
+func (w *Watcher) Approve(paths []id.Path, areLast bool) {
+	r := &w.rules
+	r.mu.Lock()
+	r.forgetHeld(paths)
+	r.set.Approve(paths)
+	if areLast {
+		r.set.DropFormer()
+	}
+	r.mu.Unlock()
+	w.RecheckTree("")
+}
+
+// release ends the holds of paths that no longer need one. The former rules end with the last hold.
+func (w *Watcher) release(paths []id.Path) {
 	if len(paths) == 0 {
 		return
 	}
 	r := &w.rules
 	r.mu.Lock()
-	defer r.mu.Unlock()
+	r.forgetHeld(paths)
+	r.set.Release(paths)
+	endsFormer := len(r.held) == 0 && len(r.set.Former()) > 0
+	if endsFormer {
+		r.set.DropFormer()
+	}
+	r.mu.Unlock()
+	if endsFormer {
+		w.RecheckTree("")
+	}
+}
+
+// forgetHeld removes paths from held and heldNames. The caller must hold mu.
+func (r *rules) forgetHeld(paths []id.Path) {
 	for _, p := range paths {
 		delete(r.held, p)
 	}
-	r.set.Release(paths)
 	clear(r.heldNames)
 	for p, inode := range r.held {
 		r.noteHeldName(p, inode)
@@ -143,6 +205,27 @@ func (w *Watcher) noteHeldChange() {
 	}
 }
 
+// noteCaught records that a former rule has matched p, so that the next review lists p without searching the tree.
+func (w *Watcher) noteCaught(p id.Path) {
+	r := &w.rules
+	r.mu.Lock()
+	if r.caught == nil {
+		r.caught = map[id.Path]struct{}{}
+	}
+	r.caught[p] = struct{}{}
+	r.mu.Unlock()
+	w.noteHeldChange()
+}
+
+// takeCaught returns and forgets the arguments of noteCaught, in byte order.
+func (w *Watcher) takeCaught() []id.Path {
+	w.rules.mu.Lock()
+	defer w.rules.mu.Unlock()
+	caught := slices.Sorted(maps.Keys(w.rules.caught))
+	w.rules.caught = nil
+	return caught
+}
+
 // followHeld holds the entries of dir that were held when dir had another path. A reused inode number can hold
 // a file too many, which costs the user only a question.
 func (w *Watcher) followHeld(f vfs.FS, dir id.Path) {
@@ -153,7 +236,7 @@ func (w *Watcher) followHeld(f vfs.FS, dir id.Path) {
 	w.rules.mu.RLock()
 	names := slices.Collect(maps.Keys(w.rules.heldNames[inode]))
 	w.rules.mu.RUnlock()
-	moved := Held{}
+	moved := heldPaths{}
 	for _, name := range names {
 		p := dir.Join(name)
 		if w.isHeld(p) {
@@ -163,7 +246,7 @@ func (w *Watcher) followHeld(f vfs.FS, dir id.Path) {
 			moved[p] = inode
 		}
 	}
-	w.Hold(moved)
+	w.Hold(Held{paths: moved})
 }
 
 // inodeAt returns the inode number of p, or 0 if that is unknown.

@@ -13,9 +13,12 @@ import (
 //
 // It must not run between a call of Exposed and its change. The rule that is about to go would end the hold.
 func (w *Watcher) ReviewHeld(f vfs.FS, hostile bool) ([]id.Path, error) {
-	r := heldReview{w: w, fs: f, hostile: hostile, renewed: Held{}, present: map[heldPlace]bool{}}
-	held := w.Held()
-	for _, p := range held.Paths() {
+	r := heldReview{w: w, fs: f, hostile: hostile, renewed: heldPaths{}, present: map[heldPlace]bool{}}
+	if err := r.holdCaught(); err != nil {
+		return nil, err
+	}
+	held := w.Held().paths
+	for _, p := range held.sorted() {
 		if err := r.visit(p, held[p]); err != nil {
 			return nil, err
 		}
@@ -27,8 +30,8 @@ func (w *Watcher) ReviewHeld(f vfs.FS, hostile bool) ([]id.Path, error) {
 			r.ended = append(r.ended, p)
 		}
 	}
-	w.Hold(r.renewed)
-	w.Release(r.ended)
+	w.Hold(Held{paths: r.renewed})
+	w.release(r.ended)
 	for _, dir := range r.opened {
 		w.RecheckTree(dir)
 	}
@@ -58,8 +61,44 @@ type heldReview struct {
 	// opened has the held directories that the folder has come to sync.
 	opened []id.Path
 	// renewed has the new holds, and those whose directory has another inode number now.
-	renewed Held
+	renewed heldPaths
 	present map[heldPlace]bool
+}
+
+// holdCaught gives holds of their own to the topmost unsent paths that former rules have matched.
+func (r *heldReview) holdCaught() error {
+	found := heldPaths{}
+	for _, p := range r.w.takeCaught() {
+		st, err := r.fs.Lstat(p)
+		if err != nil || st.Kind == vfs.Absent || found.hasAbove(p) {
+			continue
+		}
+		isDir := st.Kind == vfs.Dir
+		rules := r.w.rules.scope(p.Dir())
+		if !rules.Match(p, isDir).NeedsHold() { // The user has approved p since.
+			continue
+		}
+		recorded, indexed, err := r.w.opts.Index.Lookup(p)
+		if err != nil {
+			return indexError(p, err)
+		}
+		hasPrivateEdit := r.hostile && !isDir && !recorded.Same(st)
+		if !indexed || hasPrivateEdit {
+			found[p] = inodeAt(r.fs, p.Dir())
+		}
+	}
+	r.w.Hold(Held{paths: found})
+	return nil
+}
+
+// hasAbove reports whether a directory above p is held.
+func (h heldPaths) hasAbove(p id.Path) bool {
+	for dir := p.Dir(); dir != ""; dir = dir.Dir() {
+		if _, isHeld := h[dir]; isHeld {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *heldReview) enter(p id.Path) {
@@ -141,13 +180,13 @@ func (r *heldReview) open(dir id.Path) error {
 	}
 	r.ended = append(r.ended, dir)
 	r.opened = append(r.opened, dir)
-	entries := Held{}
+	entries := heldPaths{}
 	inode := inodeAt(r.fs, dir)
 	for _, name := range names {
 		entries[dir.Join(name)] = inode
 	}
-	r.w.Hold(entries)
-	for _, p := range entries.Paths() {
+	r.w.Hold(Held{paths: entries})
+	for _, p := range entries.sorted() {
 		if err := r.visit(p, inode); err != nil {
 			return err
 		}

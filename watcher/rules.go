@@ -45,9 +45,11 @@ type rules struct {
 	set   ignore.Set
 	stats map[id.Path]vfs.Stat // stat of each rule file, by directory
 	retry map[id.Path]struct{} // directories whose rule file must be read again
-	held  Held
+	held  heldPaths
 	// heldNames has the names of the held paths, by the inode number of their directory.
 	heldNames map[uint64]map[string]bool
+	// caught has the paths that a former rule has matched since the last review.
+	caught map[id.Path]struct{}
 }
 
 // scope returns the rules that apply to the entries of dir.
@@ -103,11 +105,14 @@ func (r *rules) put(dir id.Path, rs *ignore.Rules, st vfs.Stat, retry bool) {
 	r.active.Store(true)
 }
 
-// match is like sc.Match, and maintains r.active.
-func (r *rules) match(sc *ignore.Scope, p id.Path, dir bool) ignore.Match {
+// match is like sc.Match, and maintains rules.active and rules.caught.
+func (w *Watcher) match(sc *ignore.Scope, p id.Path, dir bool) ignore.Match {
 	m := sc.Match(p, dir)
 	if m.Rule != nil {
-		r.active.Store(true)
+		w.rules.active.Store(true)
+	}
+	if m.NeedsHold() {
+		w.noteCaught(p)
 	}
 	return m
 }
@@ -261,7 +266,7 @@ func readRules(f vfs.FS, p id.Path, old *ignore.Rules) (now *ignore.Rules, st vf
 // Rule returns the ignore rule that applies to p, whether or not p is tracked.
 func (w *Watcher) Rule(p id.Path, dir bool) ignore.Match {
 	sc := w.rules.scope(p.Dir())
-	return w.rules.match(&sc, p, dir)
+	return w.match(&sc, p, dir)
 }
 
 // Ignores reports whether p would be skipped if it were untracked, because it is ignored or
@@ -309,7 +314,7 @@ func (w *Watcher) HasOnlyIgnored(f vfs.FS, p id.Path) bool {
 		}
 		dir := st.Kind == vfs.Dir || isMount
 		switch {
-		case w.rules.match(&sc, q, dir).Ignored():
+		case w.match(&sc, q, dir).Ignored():
 		case w.owner(f, q) != "":
 		case dir && !isMount && w.HasOnlyIgnored(f, q):
 		default:

@@ -421,7 +421,7 @@ func (p *pool) statEntries(n vfs.DirCache, dir id.Path, names []string, known ma
 			c.st, c.err = n.Lstat(c.path)
 		}
 		if _, indexed := known[name]; !indexed {
-			if m := p.w.rules.match(&rules, c.path, c.st.Kind == vfs.Dir || errors.Is(c.err, vfs.ErrMount)); m.Ignored() {
+			if m := p.w.match(&rules, c.path, c.st.Kind == vfs.Dir || errors.Is(c.err, vfs.ErrMount)); m.Ignored() {
 				ignored = append(ignored, c)
 				continue
 			}

@@ -65,7 +65,7 @@ func (u *unignored) load() error {
 // hold durably holds the ignored paths that c would otherwise cause to be sent.
 func (u *unignored) hold(f vfs.FS, c watcher.Change) error {
 	exposed, err := u.watch.Exposed(f, c)
-	if err != nil || len(exposed) == 0 {
+	if err != nil || exposed.IsEmpty() {
 		return err
 	}
 	u.watch.Hold(exposed)
@@ -147,10 +147,10 @@ func (u *unignored) review() error {
 	return nil
 }
 
-// send ends the holds of paths.
+// send ends the holds of paths, which are among those that wait.
 func (u *unignored) send(f vfs.FS, paths []id.Path) error {
-	u.watch.Release(paths)
-	u.watch.RecheckTree("")
+	areLast := len(paths) == len(u.waiting)
+	u.watch.Approve(paths, areLast)
 	return u.store(f)
 }
 

@@ -2,12 +2,18 @@ package ignore
 
 import (
 	"maps"
+	"path"
+	"strings"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// HeldFile is the path of the file that lists the held paths of a folder; see Set.Hold.
-const HeldFile = id.ReservedName + "/unignored"
+const (
+	// HeldFile is the path of the file that lists the holds of a folder; see Set.Hold and Set.KeepFormer.
+	HeldFile = id.ReservedName + "/unignored"
+	// maxFormerWeight limits the memory use of former rules in bytes, because peers can cause more of them.
+	maxFormerWeight = 8 << 20
+)
 
 // heldRule is the match of every held path.
 var heldRule = &Rule{Text: "held until you send it or keep it private"}
@@ -15,34 +21,129 @@ var heldRule = &Rule{Text: "held until you send it or keep it private"}
 // Held reports whether the rule represents a hold.
 func (r *Rule) Held() bool { return r == heldRule }
 
+// holds is what a Set ignores until the node's user decides. Its maps are replaced and never modified, because
+// scopes and other sets go on using the old ones.
+type holds struct {
+	// names is true for a held entry, and false for one that the user has approved. It is keyed by directory.
+	names map[id.Path]map[string]bool
+	// former has the rules that were taken away, by directory.
+	former map[id.Path]*Rules
+}
+
 // Hold makes the set ignore paths even if no rule does. It is for paths whose rule has been taken away without the
 // consent of this node's user.
 func (s *Set) Hold(paths []id.Path) {
-	s.changeHeld(paths, func(names map[string]bool, name string) { names[name] = true })
+	s.changeNames(paths, func(names map[string]bool, name string) { names[name] = true })
 }
 
-// Release undoes Hold.
+// Release undoes Hold. A former rule may still hold the paths.
 func (s *Set) Release(paths []id.Path) {
-	s.changeHeld(paths, func(names map[string]bool, name string) { delete(names, name) })
+	s.changeNames(paths, func(names map[string]bool, name string) { delete(names, name) })
 }
+
+// Approve undoes Hold, and exempts the paths from the former rules.
+func (s *Set) Approve(paths []id.Path) {
+	s.changeNames(paths, func(names map[string]bool, name string) { names[name] = false })
+}
+
+// KeepFormer makes the set hold whatever r, as the rule file of dir, would ignore. A path hold alone would not cover
+// a copy of the held file, or the next file of its kind.
+func (s *Set) KeepFormer(dir id.Path, r *Rules) {
+	older := s.holds.former[dir]
+	combined := r.Before(older)
+	if combined == older {
+		return
+	}
+	weight := r.weight
+	for _, kept := range s.holds.former {
+		weight += kept.weight
+	}
+	if weight > maxFormerWeight {
+		return
+	}
+	former := map[id.Path]*Rules{}
+	maps.Copy(former, s.holds.former)
+	former[dir] = combined
+	s.holds.former = former
+}
+
+// Before returns r followed by older, so that no exception in r weakens older. It returns older itself if that
+// already contains r. Either may be nil.
+func (r *Rules) Before(older *Rules) *Rules {
+	if older == nil {
+		return r
+	}
+	text, olderText := string(r.Text()), string(older.Text())
+	if strings.Contains("\n"+olderText, "\n"+text) {
+		return older
+	}
+	return Parse([]byte(text + olderText))
+}
+
+// Former returns the rules that KeepFormer has kept, by directory. The caller must not modify the map.
+func (s *Set) Former() map[id.Path]*Rules { return s.holds.former }
+
+// DropFormer undoes KeepFormer.
+func (s *Set) DropFormer() { s.holds.former = nil }
 
 // ShareHeld gives s the holds of another set.
-func (s *Set) ShareHeld(other *Set) { s.held = other.held }
+func (s *Set) ShareHeld(other *Set) { s.holds = other.holds }
 
-// changeHeld changes copies of the maps, because scopes and other sets go on using the old ones.
-func (s *Set) changeHeld(paths []id.Path, change func(names map[string]bool, name string)) {
+func (s *Set) changeNames(paths []id.Path, change func(names map[string]bool, name string)) {
 	changed := map[id.Path]map[string]bool{}
 	for _, p := range paths {
 		dir := p.Dir()
 		if changed[dir] == nil {
 			changed[dir] = map[string]bool{}
-			maps.Copy(changed[dir], s.held[dir])
+			maps.Copy(changed[dir], s.holds.names[dir])
 		}
 		change(changed[dir], p.Base())
 	}
 	next := map[id.Path]map[string]bool{}
-	maps.Copy(next, s.held)
+	maps.Copy(next, s.holds.names)
 	maps.Copy(next, changed)
 	maps.DeleteFunc(next, func(_ id.Path, names map[string]bool) bool { return len(names) == 0 })
-	s.held = next
+	s.holds.names = next
+}
+
+// matchHeld applies the holds. The name of p begins at base.
+func (sc *Scope) matchHeld(p id.Path, base int, dir bool) Match {
+	isHeld, isListed := sc.held[string(p[base:])]
+	if isListed && !isHeld {
+		return Match{}
+	}
+	former := sc.formerAbove
+	for i := 0; former == nil && i < len(sc.former); i++ {
+		if r := sc.former[i].last(p, base, dir); r != nil && r.Ignores() {
+			former = r
+		}
+	}
+	if !isHeld && former == nil {
+		return Match{}
+	}
+	return Match{Rule: heldRule, Local: true, former: former, isUnlisted: !isHeld}
+}
+
+// NeedsHold reports whether only a former rule holds the path, so that Hold has yet to be called for it.
+func (m Match) NeedsHold() bool { return m.isUnlisted }
+
+// ByName returns rules that go on ignoring p, whose match is m, and its like wherever the directory of p is moved.
+// It returns nil if no rule file is behind the match.
+func (m Match) ByName(p id.Path, dir bool) *Rules {
+	rule := m.Rule
+	if m.former != nil {
+		rule = m.former
+	}
+	if rule.Line == 0 {
+		return nil
+	}
+	text := "**/" + path.Base(rule.pattern) // The prefix keeps a name from being read as a comment or an exception.
+	if rule.dirOnly {
+		text += "/"
+	}
+	rules := Parse([]byte(text + "\r\n"))
+	if rules.last(p.Base(), 0, dir) == nil { // The rule matched a directory above p.
+		return Parse([]byte("*"))
+	}
+	return rules
 }

@@ -186,7 +186,7 @@ func (r *Rules) Text() (text []byte) {
 }
 
 // Literal returns a pattern that matches the path p. A rule file is text with one pattern per line, so line
-// feeds and bytes that are not text become wildcards.
+// feeds and bytes that are not text match any byte that is not printable ASCII.
 func Literal(p id.Path) string {
 	var pattern strings.Builder
 	for rest := string(p); rest != ""; {
@@ -194,7 +194,7 @@ func Literal(p id.Path) string {
 		rest = rest[size:]
 		switch {
 		case c == utf8.RuneError, c == '\n':
-			pattern.WriteString(strings.Repeat("?", size))
+			pattern.WriteString(strings.Repeat("[^ -~]", size))
 		case c == '\r':
 			pattern.WriteString("[\r]")
 		case strings.ContainsRune(special, c), c == ' ' && rest == "":

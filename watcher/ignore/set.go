@@ -8,8 +8,8 @@ type Set struct {
 	files  map[id.Path]*Rules
 	local  *Rules
 	only   *Only
-	held   map[id.Path]map[string]bool // names by directory; never modified
-	weight int                         // total weight of files
+	holds  holds
+	weight int // total weight of files
 }
 
 const (
@@ -57,7 +57,7 @@ func (s *Set) Get(dir id.Path) *Rules { return s.files[dir] }
 
 // Empty reports whether the set has no rule files, no holds and no Only.
 func (s *Set) Empty() bool {
-	return len(s.files) == 0 && len(s.held) == 0 && s.local == nil && s.only == nil
+	return len(s.files) == 0 && len(s.holds.names) == 0 && s.local == nil && s.only == nil
 }
 
 // Each calls f with every directory that has a rule file, in no order.
@@ -73,6 +73,11 @@ type Match struct {
 	Rule *Rule
 	// Local is true if the rule is in LocalFile, or is a hold.
 	Local bool
+
+	// former is the former rule behind a hold, if there is one.
+	former *Rule
+	// isUnlisted is true if nothing but former holds the path.
+	isUnlisted bool
 }
 
 // File returns the path of the file that has the rule.
@@ -101,18 +106,29 @@ func (s *Set) Match(p id.Path, dir bool) Match {
 // Scope matches the entries of one directory. The zero value applies the built-in rules to the entries
 // themselves, but not to their ancestors.
 type Scope struct {
-	dir       id.Path
-	files     []ruleFile // the deepest first
-	inherited Match      // set if the directory itself is ignored
-	local     *Rules
-	only      *Only
-	held      map[string]bool // names in dir
+	dir         id.Path
+	files       []ruleFile // the deepest first
+	inherited   Match      // set if the directory itself is ignored
+	local       *Rules
+	only        *Only
+	held        map[string]bool // names in dir; see holds
+	former      []ruleFile
+	formerAbove *Rule // the former rule that matches the directory itself
 }
 
 // ruleFile is a parsed rule file and its directory.
 type ruleFile struct {
 	dir   id.Path
 	rules *Rules
+}
+
+// last returns the file's last rule that matches p, whose name begins at base.
+func (f ruleFile) last(p id.Path, base int, dir bool) *Rule {
+	skip := len(f.dir)
+	if skip > 0 {
+		skip++ // the slash
+	}
+	return f.rules.last(string(p[skip:]), base-skip, dir)
 }
 
 // In returns the scope for dir. Later changes to the set do not affect it.
@@ -123,7 +139,10 @@ func (s *Set) In(dir id.Path) Scope {
 	}
 	for at := 0; ; {
 		sc.dir = dir[:at]
-		sc.held = s.held[sc.dir]
+		sc.held = s.holds.names[sc.dir]
+		if r := s.holds.former[sc.dir]; r != nil {
+			sc.former = append(sc.former, ruleFile{sc.dir, r})
+		}
 		if r := s.files[sc.dir]; r != nil {
 			sc.files = append([]ruleFile{{sc.dir, r}}, sc.files...)
 		}
@@ -134,9 +153,11 @@ func (s *Set) In(dir id.Path) Scope {
 		for end < len(dir) && dir[end] != '/' {
 			end++
 		}
-		if m := sc.match(dir[:end], true); m.Ignored() {
+		m := sc.match(dir[:end], true)
+		if m.Ignored() && !m.isUnlisted { // A directory that already syncs gets no hold, so its entries need their own.
 			return Scope{dir: dir, inherited: m}
 		}
+		sc.formerAbove = m.former
 		at = end
 	}
 }
@@ -166,8 +187,8 @@ func (sc *Scope) match(p id.Path, dir bool) Match {
 			return Match{Rule: r, Local: true}
 		}
 	}
-	if sc.held[string(p[base:])] {
-		return Match{Rule: heldRule, Local: true}
+	if held := sc.matchHeld(p, base, dir); held.Rule != nil {
+		return held
 	}
 	return shared
 }
@@ -178,11 +199,7 @@ func (sc *Scope) matchShared(p id.Path, base int, dir bool) Match {
 		return Match{Rule: r}
 	}
 	for _, f := range sc.files {
-		skip := len(f.dir)
-		if skip > 0 {
-			skip++ // the slash
-		}
-		if r := f.rules.last(string(p[skip:]), base-skip, dir); r != nil {
+		if r := f.last(p, base, dir); r != nil {
 			return Match{Dir: f.dir, Rule: r}
 		}
 	}

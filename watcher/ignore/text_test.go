@@ -74,7 +74,7 @@ func TestLiteralMatchesAnyName(t *testing.T) {
 	for _, p := range []id.Path{"caf\xe9", "a\ufffd", "d/a\nb\r", `*?[a]\`, "two  spaces  ", "#é"} {
 		var s Set
 		s.Put("", Load([]byte("/"+Literal(p)+"\n")))
-		if !s.Match(p, false).Ignored() || s.Match("other", false).Ignored() {
+		if !s.Match(p, false).Ignored() || s.Match("cafe", false).Ignored() {
 			t.Errorf("%q has the pattern %q", p, Literal(p))
 		}
 	}

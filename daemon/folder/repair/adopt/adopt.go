@@ -186,7 +186,7 @@ func Open(o Options) (*Adopter, error) {
 		o: o, ws: ws, fs: f, view: v, folder: folder, remote: folder.Entries(), synced: ws.Local.Tree(ws.ID),
 		claimed: map[entry.ID]bool{},
 	}
-	a.rules.Hold(held.Paths())
+	held.AddTo(&a.rules)
 	a.selection = o.Only.Ignoring(localRules).Ignoring(o.Private)
 	if root, err := f.Lstat(""); err == nil {
 		a.privateRoot = root.Mode&(group|others) == 0

@@ -98,7 +98,7 @@ func (b Backup) compare(ctx context.Context, ws *workspace.Workspace, write func
 	if err != nil {
 		return Difference{}, err
 	}
-	c.rules.Hold(held.Paths())
+	held.AddTo(&c.rules)
 	if b.Generation.Revision != 0 {
 		retained, _, _, err := folder.Retained(b.Generation.Revision)
 		if err != nil {
