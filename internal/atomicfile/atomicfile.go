@@ -25,7 +25,7 @@ const MaxSmall = 4 << 20
 // ErrTooLarge is returned by ReadSmall for a file larger than MaxSmall.
 var ErrTooLarge = errors.New("file exceeds the 4 MiB size limit")
 
-// ReadSmall is like os.ReadFile but rejects files larger than MaxSmall.
+// ReadSmall is like os.ReadFile but rejects special files, such as FIFOs, and those larger than MaxSmall.
 func ReadSmall(path string) ([]byte, error) { return ReadSmallIn(anywhere{}, path) }
 
 // Root resolves paths. An *os.Root confines them to a directory.
@@ -40,7 +40,7 @@ type anywhere struct{}
 
 func (anywhere) OpenFile(path string, flag int, perm os.FileMode) (*os.File, error) {
 	if flag == os.O_RDONLY {
-		return fileops.Open(path)
+		return fileops.OpenRegular(path)
 	}
 	return os.OpenFile(path, flag, perm)
 }
@@ -48,7 +48,7 @@ func (anywhere) OpenFile(path string, flag int, perm os.FileMode) (*os.File, err
 func (anywhere) Rename(from, to string) error { return fileops.Rename(from, to) }
 func (anywhere) Remove(path string) error     { return fileops.Remove(path) }
 
-// ReadSmallIn is like ReadSmall for a path in root.
+// ReadSmallIn is like ReadSmall for a path in root, but leaves it to root to reject special files.
 func ReadSmallIn(root Root, path string) (data []byte, err error) {
 	f, err := root.OpenFile(path, os.O_RDONLY, 0)
 	if err != nil {

@@ -10,6 +10,8 @@
 package fileops
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"time"
 )
@@ -29,6 +31,15 @@ func Open(path string) (f *os.File, err error) {
 		return err
 	})
 	return f, err
+}
+
+// OpenRegular is like Open, but refuses a FIFO, a socket or a device. Opening or reading one could block for ever.
+func OpenRegular(path string) (*os.File, error) {
+	const special = fs.ModeNamedPipe | fs.ModeSocket | fs.ModeDevice
+	if info, err := os.Stat(path); err == nil && info.Mode()&special != 0 {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: errors.New("not a regular file")}
+	}
+	return Open(path)
 }
 
 // Remove is like os.Remove.

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
@@ -61,10 +61,15 @@ func SaveBases(ws *workspace.Workspace) error {
 
 // LoadBases returns what SaveBases recorded in root, or nil if there is no record.
 func LoadBases(root string) (Bases, error) {
-	data, err := os.ReadFile(basesFile(root))
+	f, err := fileops.OpenRegular(basesFile(root))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(f)
 	if err != nil {
 		return nil, err
 	}
