@@ -226,8 +226,17 @@ func (c *check) lostItsData(ctx context.Context, s sighting) bool {
 	if i < 0 || !c.isNewer(s, states[i].ID) || sqlite.HasLog(c.fs, s.path, s.stat) {
 		return false
 	}
+	if c.wasWrittenAfterwards(s, states[i]) {
+		return false
+	}
 	content, err := readContent(ctx, c.fs, s.path, s.stat)
 	return err == nil && !c.hadContent(states[i].ID, content)
+}
+
+// wasWrittenAfterwards reports whether a program has written s since the power returned, and put back the mtime of
+// state. The ctime alone cannot tell that, because it also changes with a file's name and mode.
+func (c *check) wasWrittenAfterwards(s sighting, state local.Row) bool {
+	return c.isAfterPowerLoss(changeTime(s.stat)) && s.Location == state.Location && s.stat.Mode == state.Stat.Mode
 }
 
 // hadContent reports whether one of the states of an entry at risk has the given content.
@@ -260,8 +269,12 @@ func (c *check) mayBeUnwritten(s sighting) bool {
 // isNearPowerLoss reports whether the power loss may have taken what was written at a time in Unix nanoseconds.
 func (c *check) isNearPowerLoss(written int64) bool {
 	longBefore := written < max(c.latest, c.lastSeen)-int64(writebackDelay)
-	afterwards := !c.powerReturned.IsZero() && written >= c.powerReturned.UnixNano()
-	return !longBefore && !afterwards
+	return !longBefore && !c.isAfterPowerLoss(written)
+}
+
+// isAfterPowerLoss reports whether the power is known to have been back at a time in Unix nanoseconds.
+func (c *check) isAfterPowerLoss(t int64) bool {
+	return !c.powerReturned.IsZero() && t >= c.powerReturned.UnixNano()
 }
 
 // hold makes a file wait for the user. It records the mtime, because renaming a file repairs nothing.

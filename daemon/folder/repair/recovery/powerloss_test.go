@@ -395,6 +395,21 @@ func TestTornFileIsFoundAfterItWasMoved(t *testing.T) {
 	}
 }
 
+// Some programs, such as editors of photos' tags, put the mtime back after they have written a file.
+func TestEditThatKeepsItsTimeIsCommittedAfterPowerLoss(t *testing.T) {
+	withFolder(t, "d/f=old", func(t *testing.T, f *folder) {
+		f.Given("write d/f=good")
+		committed, err := f.Disk.Lstat("d/f")
+		f.Must(err)
+		f.Edit("fsync d/f")
+		f.crash(memfs.PowerLoss, 0)
+		f.Edit("write d/f=mine")
+		f.Must(f.Disk.SetMTime("d/f", committed.MTime))
+		f.start("second boot")
+		f.checkRestored("d/ d/f=mine")
+	})
+}
+
 // A file that was being created is not synced as the disk happens to have it.
 func TestIncompleteNewFileWaitsForUser(t *testing.T) {
 	withFolder(t, "moved=", func(t *testing.T, f *folder) {
