@@ -268,6 +268,15 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable b
 		scanned := info.Phase == folder.StateRunning && !info.Incomplete
 		rescue = err != nil || !scanned || uncommitted > 0 || m.needsRescue(f)
 	}
+	if m.engines.opts.Guest == nil { // An owner's refusal of a guest's save is final.
+		if err := m.proposer.KeepQueued(f); err != nil {
+			return 0, errors.Join(err, m.engines.open(f, engine.Root()))
+		}
+	}
+	if everywhere && !rescue { // Queued saves wait for the folder to be restored, and need their content then.
+		queued, err := m.local.UnsentSaves(f)
+		rescue = err != nil || queued > 0
+	}
 	if rescue {
 		if unreadable, err = engine.Content().Rescue(ctx); err == nil { // changes since the first pass
 			err = engine.Content().RescueDisplaced(ctx)
@@ -281,9 +290,6 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable b
 		// The record lets a restored folder get its directory and settings back.
 		set, readErr := m.local.Settings(f)
 		err = errors.Join(readErr, m.recordRemoved(f, engine.Root(), set))
-	}
-	if err == nil && !everywhere && m.engines.opts.Guest == nil { // An owner's refusal of a guest's save is final.
-		err = m.proposer.KeepQueued(f)
 	}
 	if err == nil {
 		err = m.vacate(ctx, f, engine.Root(), everywhere)

@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -356,7 +357,8 @@ func peerProgress(name string, h peers.Heartbeat, f id.Folder, rev id.Revision) 
 }
 
 // keeperOfSaves returns the keeper record of a member, without the missing versions that other machines have committed.
-// The machine that has such a version may be offline, and a wait for all must succeed without it.
+// The machine that has such a version may be offline, and a wait for all must succeed without it. A member that the
+// leader is about to assign counts as active.
 func (w *Waiter) keeperOfSaves(f id.Folder, member id.Node) (command.Keeper, error) {
 	v := w.reporter.Machine.View()
 	defer v.Close()
@@ -365,6 +367,8 @@ func (w *Waiter) keeperOfSaves(f id.Folder, member id.Node) (command.Keeper, err
 		return command.Keeper{}, err
 	}
 	k := copies.Keeper(member)
+	isMember := func(chosen command.Keeper) bool { return chosen.ID == member }
+	k.Active = k.Active || slices.ContainsFunc(keeper.Predict(copies), isMember)
 	missing := k.Missing
 	k.Missing = nil
 	for _, span := range missing {

@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -131,6 +132,9 @@ func (w *Waiter) waitOthers(
 	if req.All {
 		newcomers := slices.DeleteFunc(w.connectedNodes(), func(n id.Node) bool { return slices.Contains(nodes, n) })
 		nodes = slices.Concat(nodes, newcomers)
+		if err := w.awaitServerOffers(ctx, f, nodes); err != nil {
+			return err
+		}
 	}
 	if len(nodes) == 0 {
 		return nil
@@ -138,4 +142,20 @@ func (w *Waiter) waitOthers(
 	dropped, err := w.waitPeers(ctx, req, f, rev, nodes)
 	res.Disconnected = append(res.Disconnected, dropped...)
 	return err
+}
+
+// awaitServerOffers gives the servers among nodes time to offer to store f. A server does that a moment after a folder
+// is created, and until then looks like a machine that has nothing to do with the folder.
+func (w *Waiter) awaitServerOffers(ctx context.Context, f id.Folder, nodes []id.Node) error {
+	v := w.reporter.Machine.View()
+	copies, err := v.Keepers(f).Replication()
+	if err := errors.Join(err, v.Close()); err != nil {
+		return err
+	}
+	needsMachines := copies.Head > 0 && copies.SoleBackup.IsZero()
+	mayOffer := func(n id.Node) bool { return copies.IsServer(n) && copies.Keeper(n).Offer == command.OfferNone }
+	if needsMachines && slices.ContainsFunc(nodes, mayOffer) {
+		w.awaitOffers(ctx, f)
+	}
+	return nil
 }
