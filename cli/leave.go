@@ -91,6 +91,9 @@ func confirmLeave(ctx context.Context, a *app, svc api.Service, r api.LeaveReque
 		return err
 	}
 	question := "Leave? This machine keeps its files, but needs a new invite to come back."
+	if preview.HistoryLost {
+		question = "Leave? This machine keeps its files, and can then be set up again."
+	}
 	if len(preview.OnlyCopies) > 0 {
 		question = "Leave, although this machine may have the only copy of those files?"
 	}
@@ -170,7 +173,10 @@ func printDeparture(w io.Writer, res api.LeaveResult) error {
 	if len(res.NotArchived) > 0 {
 		fmt.Fprintf(&sb, "warning: some history of %s could not be archived; keep the files and the .lockstep directory there\n", strings.Join(res.NotArchived, ", "))
 	}
-	if !res.DryRun {
+	if res.HistoryLost && !res.DryRun {
+		fmt.Fprintf(&sb, "what is left of its lost history is kept in %s\n", output.Printable(res.PreviousHome))
+		sb.WriteString("to get the history back from a backup: lockstep backup recover LOCATION --to NEW-DIRECTORY\n")
+	} else if !res.DryRun {
 		advice := "which may be the only copy"
 		if res.HandedOver {
 			advice = "which you can delete"

@@ -13,6 +13,7 @@ func TestOnlyAHandedOverArchiveIsDisposable(t *testing.T) {
 		"you can delete":             {HandedOver: true},
 		"may be the only copy":       {},
 		"only copy of old versions":  {HistoryAtRisk: []string{"docs"}},
+		"from a backup":              {HistoryLost: true},
 		"was removed earlier":        {Removed: true},
 		"docs could not be archived": {NotArchived: []string{"docs"}},
 	} {

@@ -132,9 +132,12 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 		if err := checkFolderPath(a.env, string(r.Path), home); err != nil {
 			return fmt.Errorf("up: %w", err)
 		}
-		// Ask before a new cluster is made, so that a mistake sets nothing up. In an existing one, the question depends
-		// on its folders.
+		// Look and ask before a new cluster is made, so that a mistake sets nothing up. In an existing one, the answers
+		// depend on its folders.
 		if o.token == "" && !hasNode(home) {
+			if err := checkUnmarked(ctx, home, string(r.Path)); err != nil {
+				return err
+			}
 			if err := offerDirectory(ctx, a, string(r.Path)); err != nil {
 				return err
 			}
@@ -283,6 +286,21 @@ func checkFolderPath(env *environment, dir, home string) error {
 		return fmt.Errorf("neither %s nor its parent directory exists; create it first", dir)
 	}
 	return nil
+}
+
+// checkUnmarked refuses to begin a cluster in home for a directory that another cluster has synced. Its advice is for a
+// machine that is not set up, which can still join that cluster or recover it.
+func checkUnmarked(ctx context.Context, home, dir string) error {
+	err := node.CheckUnmarked(ctx, home, dir)
+	failure, ok := errors.AsType[*reason.Error](err)
+	if !ok || !failure.Reason.Is(reason.DirectoryMarked) {
+		return err
+	}
+	return api.Errorf(api.CodeFailed, "up: %s has been synced before, but its history is not in %s, so nothing was set up", dir, home).
+		WithHint("if you have another machine, run `lockstep invite` there, and `%s` here; "+
+			"if you have only a backup, run `lockstep backup recover LOCATION --to NEW-DIRECTORY`; "+
+			"to start afresh with these files, delete the file %s and run this command again",
+			shell.Commandf("lockstep up --join TOKEN %s", dir), failure.Reason.Path)
 }
 
 // isBelow reports whether p is dir or lies under it, after resolving symlinks. The paths need

@@ -113,6 +113,8 @@ type LeaveResult struct {
 	CutOff bool `json:"cut_off"`
 	// Removed is true if the machine had been removed already, so that it could not check what the others have.
 	Removed bool `json:"removed"`
+	// HistoryLost is true if the machine had lost its history already, so that PreviousHome has only what was left.
+	HistoryLost bool `json:"history_lost,omitempty"`
 	// HandedOver is true if the others were found to have all of its files and history. It is false in a dry run.
 	HandedOver bool `json:"handed_over"`
 	// NotArchived names the folders with history that could not be moved from their directories to PreviousHome.

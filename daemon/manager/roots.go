@@ -149,7 +149,11 @@ func checkPlace(h home.Dir, root string, others []local.Folder) error {
 	if err := checkNoBackupIn(h, root); err != nil {
 		return err
 	}
-	// An ancestor may be synced by another node on this machine.
+	return checkNoMarkerAbove(root)
+}
+
+// checkNoMarkerAbove fails if an ancestor of root is marked. Another node on this machine may sync it.
+func checkNoMarkerAbove(root string) error {
 	for dir := root; dir != filepath.Dir(dir); {
 		dir = filepath.Dir(dir)
 		if _, err := os.Lstat(folder.MarkerPath(dir)); err == nil {
@@ -298,9 +302,7 @@ func checkMarker(root string, f id.Folder) error {
 		return fmt.Errorf("read folder marker: %w", err)
 	}
 	if other := strings.TrimSpace(string(data)); other != f.String() {
-		return fmt.Errorf("%s %w (%s); if that folder's history is not on this machine, as after the loss of Lockstep's home "+
-			"directory, join your other machines or recover from a backup; to sync these files without it, remove %s and try again",
-			root, errMarked, other, folder.MarkerPath(root))
+		return reason.Errorf(reason.DirectoryMarked(folder.MarkerPath(root)), "%s %w (%s)", root, errMarked, other)
 	}
 	return nil
 }

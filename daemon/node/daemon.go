@@ -242,8 +242,12 @@ func (d *daemon) serveStopped(ctx context.Context, fatal func(error), cause *clu
 		Log: d.log, Fatal: fatal, Ready: d.ready, ReleaseStores: stopped.close, RelayAdvice: admin.StoppedRelayAdvice,
 		Serve: func(ctx context.Context, l net.Listener, handlers api.Handlers) error {
 			stopped.handle(handlers)
-			api.OpLeave.Handle(handlers, func(_ context.Context, r api.LeaveRequest) (api.LeaveResult, error) {
-				return d.leaveStopped(r, restart)
+			api.OpLeave.Handle(handlers, func(ctx context.Context, r api.LeaveRequest) (api.LeaveResult, error) {
+				st, err := api.OpStatus.Call(ctx, handlers, api.StatusRequest{})
+				if err != nil {
+					return api.LeaveResult{}, err
+				}
+				return d.leaveStopped(r, st, restart)
 			})
 			return d.serveAPI(ctx, l, handlers)
 		},

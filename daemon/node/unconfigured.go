@@ -5,12 +5,14 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
 )
 
 // CreateHome creates the home directory dir for a daemon that runs with RunOptions.AwaitSetUp. It
@@ -26,6 +28,11 @@ func CreateHome(dir string) error {
 		return nil
 	}
 	return h.Create()
+}
+
+// CheckUnmarked fails if a new cluster in the home directory dir could not sync root, because a folder has marked it.
+func CheckUnmarked(ctx context.Context, dir, root string) error {
+	return manager.CheckUnmarked(ctx, home.Dir(dir), root)
 }
 
 // WasUsed reports whether a daemon has run in the home directory dir. That tells a home whose node has
@@ -93,14 +100,16 @@ func refuseSetUp[Request, Result any](context.Context, Request) (none Result, _ 
 }
 
 // leaveStopped handles api.OpLeave for a node that has halted, and so cannot tell the others or
-// check what they have. It calls restart once the node has left.
-func (d *daemon) leaveStopped(r api.LeaveRequest, restart func()) (api.LeaveResult, error) {
+// check what they have. st is its status. It calls restart once the node has left.
+func (d *daemon) leaveStopped(r api.LeaveRequest, st api.Status, restart func()) (api.LeaveResult, error) {
 	name, _, _, err := Addresses(string(d.home))
-	res := api.LeaveResult{Name: name, CutOff: true, DryRun: r.DryRun}
+	// Only a machine without peers reports lost history. It has nobody to tell, and nothing to hand over.
+	isLost := slices.ContainsFunc(st.Cluster.Reasons, func(r *reason.Reason) bool { return r.Is(reason.StoppedHistoryLost) })
+	res := api.LeaveResult{Name: name, CutOff: !isLost, Last: isLost, HistoryLost: isLost, DryRun: r.DryRun}
 	if err != nil {
 		return res, err
 	}
-	if !r.Force {
+	if res.CutOff && !r.Force {
 		return res, reason.Errorf(reason.LeaveCutOff(), "leave: this machine has stopped syncing, so it cannot hand anything over")
 	}
 	if r.DryRun {

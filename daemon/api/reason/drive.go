@@ -27,16 +27,17 @@ var (
 	})
 	// DriveSavesRefused is a notice, not the failure of a request.
 	DriveSavesRefused = define2("drive_saves_refused", folder, text("why"), Message{
-		Text:   "changes made through a mount of {folder} are only on this machine, because the cluster refuses them: {why}",
-		Advice: "they are kept and sent again; if the folder was removed, restore it",
+		Text: "changes to {folder} are only on this machine, because the cluster refuses them: {why}",
+		Advice: "they are kept and sent again; if the folder was removed, run `lockstep folder restore {folder}` to keep them, " +
+			"or they are erased with its history",
 	})
 	// DriveSavesQueued and DriveSavesUncopied are notices too, about a folder that this machine does not sync.
 	// The second means that no other keeper has the content of committed saves.
 	DriveSavesQueued = define2("drive_saves_queued", folder, count, Message{
-		Text: "changes made through a mount of {folder} are waiting to be sent ({count} in the queue)",
+		Text: "changes to {folder} are waiting to be sent ({count} in the queue)",
 	})
 	DriveSavesUncopied = define1("drive_saves_uncopied", folder, Message{
-		Text:   "changes made through a mount of {folder} have not been copied to another keeper yet",
+		Text:   "changes to {folder} have not been copied to another keeper yet",
 		Advice: "keep this machine online until they are",
 	})
 	// DriveUnavailable means that content is neither on this machine nor reachable.

@@ -557,7 +557,7 @@ var (
 		Advice: "change it with `lockstep config set KEY VALUE` or `lockstep config unset KEY`",
 	})
 	ListenFailed     = define("listen_failed", Message{Advice: "choose another address with --listen"})
-	HomeMissing      = define("home_missing", Message{Advice: "set it up with `lockstep up PATH`"})
+	HomeMissing      = define("home_missing", Message{Advice: "set it up with `lockstep up PATH`; if it was set up before, put that directory back if you can"})
 	DaemonNotRunning = define("daemon_not_running", Message{
 		Advice: "start it with `lockstep up --detach`, or as a service with `lockstep service install`",
 	})

@@ -21,6 +21,13 @@ var (
 		Advice: "only one may sync a directory; give this one another directory, or first remove the folder from " +
 			"the other one",
 	})
+	// DirectoryMarked refuses a directory that has the marker of an unknown folder. path is the marker.
+	DirectoryMarked = define1("directory_marked", path, Message{
+		Advice: "if that is one of your folders, add the directory under that folder's name; " +
+			"to sync these files with a new history, delete the hidden file {path} and try again; if you have just " +
+			"set this machine up anew and want the old history, run `lockstep machine leave`, and then set it up " +
+			"with an invite from one of your other machines, or from a backup",
+	})
 	DevicesUnserved = define("devices_unserved", Message{
 		Text: "people cannot reach their files, because none of your machines serves their phones, browsers and apps",
 		Advice: "on the machine that stays on, run `lockstep public on HOST`, or `lockstep public on --lan` for your " +

@@ -1,5 +1,8 @@
 package reason
 
+// countingBackup follows advice to add a backup in order to have enough copies of history.
+const countingBackup = " (a disk counts only if you add it with --stays-attached)"
+
 const hintShrinkHistory = "free some space, or see what takes it and what would help with `lockstep status --space`"
 
 // The number of copies of a folder's history.
@@ -15,19 +18,19 @@ var (
 	NoKeepers = define1("no_keepers", folder, Message{
 		Text: "no machine is set to store it",
 		Advice: "run `lockstep folder set {folder} history=full` on a machine with room, " +
-			"or add a backup with `lockstep backup add`",
+			"or add a backup with `lockstep backup add`" + countingBackup,
 	})
 	// Its Since is nil or a CandidatesAway.
 	TooFewKeepers = define2("too_few_keepers", folder, count, Message{
 		Text: "too few machines can store it",
-		Advice: "to add a copy, sync the whole folder on another machine or add a backup with `lockstep backup add`; " +
-			"to accept fewer, run `lockstep folder set {folder} copies={count:plain}`",
+		Advice: "to add a copy, sync the whole folder on another machine or add a backup with `lockstep backup add`" +
+			countingBackup + "; to accept fewer, run `lockstep folder set {folder} copies={count:plain}`",
 	})
 	CandidatesAway = define1("candidates_away", nodes, Message{
 		Text:     "{nodes} are not connected",
 		Singular: "{nodes} is not connected",
 		Advice: "if {nodes:any} is coming back and has the whole folder, wait for it; " +
-			"otherwise sync the whole folder on another machine, or add a backup with `lockstep backup add`",
+			"otherwise sync the whole folder on another machine, or add a backup with `lockstep backup add`" + countingBackup,
 	})
 	CopiesTooLow = define3("copies_too_low", folder, count, total, Message{
 		Text:     "only {count} copies of the history of {folder} are planned",
@@ -36,8 +39,8 @@ var (
 	})
 	CopiesImpossible = define3("copies_impossible", folder, unworded(count), total, Message{
 		Text: "too few machines can store {total} copies of the history of {folder}",
-		Advice: "to add a copy, sync the whole folder on another machine or run `lockstep backup add`; " +
-			"then run `lockstep folder set {folder} copies={total}`",
+		Advice: "to add a copy, sync the whole folder on another machine or run `lockstep backup add`" +
+			countingBackup + "; then run `lockstep folder set {folder} copies={total}`",
 	})
 	KeepersCopying = define1("keepers_copying", nodes, Message{Text: "copying it to {nodes}"})
 	KeepersOffline = define1("keepers_offline", nodes, Message{
@@ -106,11 +109,15 @@ var (
 		Text: "{time:date}: the metadata store was corrupt and is rebuilt from the Raft log and other members (you can delete the corrupt copy at {path:plain})",
 	})
 	ChunksRepaired = define1("chunks_repaired", count, Message{
-		Text: "corrupt packs were repaired: all {count:plain} affected chunks were recovered from local files and other members",
+		Text:     "corrupt packs were repaired: all {count:plain} affected chunks were recovered from local files and other members",
+		Singular: "corrupt packs were repaired: the affected chunk was recovered from a local file or another member",
 	})
 	// count: missing. total: missing and recovered.
 	ChunksMissing = define2("chunks_missing", count, total, Message{
-		Text: "corrupt packs were found: {total:rest} chunks were recovered and {count:plain} are not on any online member; they will be fetched when a member that has them comes online",
+		Text: "corrupt packs were found: {count:plain} chunks are not on any online member, " +
+			"and will be fetched when one that has them comes online ({total:rest} recovered)",
+		Singular: "corrupt packs were found: {count:plain} chunk is not on any online member, " +
+			"and will be fetched when one that has it comes online ({total:rest} recovered)",
 	})
 	VersionsAffected = define2("versions_affected", list("versions"), cause, Message{
 		Text: "{cause}; affected versions include {versions:plain}",

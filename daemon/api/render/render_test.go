@@ -150,8 +150,9 @@ func TestText(t *testing.T) {
 		{reason.SnapshotCorrupt(time.Date(2026, 3, 4, 5, 6, 7, 0, time.Local)), "2026-03-04 05:06: a Raft snapshot was corrupt and is being replaced"},
 		{
 			&reason.Reason{Code: reason.VersionsAffected.Code(), Cause: reason.ChunksMissing(1200, 1203), Detail: "a, b"},
-			"corrupt packs were found: 3 chunks were recovered and 1200 are not on any online member; they will be fetched when a member that has them comes online; affected versions include a, b",
+			"corrupt packs were found: 1200 chunks are not on any online member, and will be fetched when one that has them comes online (3 recovered); affected versions include a, b",
 		},
+		{reason.ChunksMissing(1, 2), "corrupt packs were found: 1 chunk is not on any online member, and will be fetched when one that has it comes online (1 recovered)"},
 		{reason.New("future_code"), "future_code"},
 	} {
 		if got := Text(tt.reason); got != tt.want {

@@ -65,6 +65,7 @@ var plainWarnings = map[reason.Code]string{
 	reason.SiteCutOff.Code():       "links cannot be opened from the internet at the moment",
 	reason.SiteLostRelay.Code():    "links cannot be opened from the internet at the moment",
 	reason.SiteOnlyMachine.Code():  "that address opens only on the server itself",
+	reason.SiteOnLoopback.Code():   "that address opens only on the server itself",
 	reason.SiteOffline.Code():      "the server for that address is offline, so it may not open until the server is back",
 	reason.SiteBehind.Code():       "it may take a while until that address works",
 	reason.SiteStillCopying.Code(): "the server is still fetching some of these files",

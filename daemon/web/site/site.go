@@ -34,6 +34,8 @@ type Site struct {
 	node   id.Node
 	server bool
 	self   bool
+	// isOwnLAN is true for this machine's site for the home network.
+	isOwnLAN bool
 	// cutOff is why visitors do not get through the relay, or nil.
 	cutOff *reason.Reason
 }
@@ -72,7 +74,11 @@ func (s Site) CanPair() bool {
 // Describe returns the site with the warnings that apply to all that it serves.
 func (s Site) Describe() api.Serving {
 	out := api.Serving{ServedBy: &s.Site}
-	out.Warn(api.AudienceLimit(s.URL))
+	limit := api.AudienceLimit(s.URL)
+	if s.isOwnLAN && s.Audience == api.AudienceMachine { // Advice to turn that site on would lead in a circle.
+		limit = reason.SiteOnLoopback(s.URL)
+	}
+	out.Warn(limit)
 	out.Warn(s.cutOff)
 	if !s.Online {
 		out.Warn(reason.SiteOffline(s.Machine))
@@ -125,6 +131,7 @@ func (f *Finder) All() ([]Site, error) {
 		sites = append(sites, Site{Site: shown, node: r.ID, server: r.Server, self: r.ID == f.Self})
 	}
 	for i := range sites {
+		sites[i].isOwnLAN = sites[i].self && f.SelfSigned(sites[i].URL) != ""
 		sites[i].cutOff = f.cutOff(sites[i])
 	}
 	slices.SortFunc(sites, compare)

@@ -157,6 +157,7 @@ export function SetUp() {
           ${!submitted && html`<${ErrorNotice} error=${followEarlierRecovery.error} />`}
           ${way === "recover" && recovery.fields}
           ${way === "begin" && html`<p>Begin here. ${isRemote ? "Next come your folders, a backup and the people in your home." : "Next, you add a folder and invite your other machines."}</p>`}
+          ${way === "begin" && html`<p class="muted">If Lockstep has synced your files before, use an invite or a backup instead, to keep their history.</p>`}
           ${way === "join" && inviteField}
           ${way === "accept" && html`<${InvitationField} value=${invite} onValue=${setInvite} />`}
           <${Field}
@@ -174,12 +175,13 @@ export function SetUp() {
 }
 
 /** @param {Api.LeaveResult} props */
-function Departure({ name, previous_home, cut_off, handed_over, not_archived, warnings }) {
+function Departure({ name, previous_home, cut_off, handed_over, history_lost, not_archived, warnings }) {
   const unarchived = not_archived?.join(", ");
+  const kept = history_lost ? "What is left of its lost history" : "Its history";
   const summary = html`<${Notice} role="status">
     <strong>This machine has left, and no longer syncs.</strong>
-    <p>Your files were not touched. Its history is kept here until you delete it: <code>${previous_home}</code></p>
-    ${!handed_over && html`<p>That may be the only copy.</p>`}
+    <p>Your files were not touched. ${kept} is kept here until you delete it: <code>${previous_home}</code></p>
+    ${!handed_over && !history_lost && html`<p>That may be the only copy.</p>`}
     ${unarchived && html`<p>Some history of ${unarchived} could not be archived. Keep the files and the <code>.lockstep</code> directory there.</p>`}
     ${cut_off && html`<p>The other machines were not told. Remove ${name} on one of them.</p>`}
     <p>If you are done, you can close this page and uninstall Lockstep.</p>
