@@ -59,7 +59,7 @@ func withDesktopLitter(rules *Rules) *Rules {
 		r, _ := parseRule(name)
 		r.builtIn = true
 		r.anyCase = true
-		rules.rules = append(rules.rules, r)
+		rules.add(r)
 	}
 	return rules
 }

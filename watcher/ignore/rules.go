@@ -15,6 +15,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -70,8 +71,27 @@ func (r *Rule) BuiltIn() bool { return r.builtIn }
 
 // Rules is a parsed rule file.
 type Rules struct {
-	rules  []Rule
-	weight int // approximate memory use in bytes
+	rules []Rule
+	// exact has the indexes of the rules that name one path, by that path, and patterns has those of all others.
+	// Programs write thousands of the first kind, and trying each on every path would take quadratic time.
+	exact    map[string][]int
+	patterns []int
+	weight   int // approximate memory use in bytes
+}
+
+// add appends a rule.
+func (r *Rules) add(rule Rule) {
+	index := len(r.rules)
+	r.rules = append(r.rules, rule)
+	namesOnePath := !rule.unusable && !rule.nameOnly && rule.literal == len(rule.pattern)
+	if !namesOnePath {
+		r.patterns = append(r.patterns, index)
+		return
+	}
+	if r.exact == nil {
+		r.exact = map[string][]int{}
+	}
+	r.exact[rule.pattern] = append(r.exact[rule.pattern], index)
 }
 
 // Decode returns the content of a rule file as UTF-8 text that has the same rules. It fails for what is not text.
@@ -154,7 +174,7 @@ func Parse(text []byte) *Rules {
 		line, _, _ = bytes.Cut(line, []byte{0})
 		if r, ok := parseRule(trimSpaces(string(line))); ok {
 			r.Line = n
-			out.rules = append(out.rules, r)
+			out.add(r)
 			out.weight = out.weight + 64 + len(line)
 		}
 	}
@@ -164,7 +184,9 @@ func Parse(text []byte) *Rules {
 // Unusable returns rules that ignore everything except the rule file itself. This is the safe
 // substitute for an unreadable file, because data sent to peers cannot be recalled.
 func Unusable(reason string) *Rules {
-	return &Rules{rules: []Rule{{Text: reason, unusable: true}}}
+	rules := &Rules{}
+	rules.add(Rule{Text: reason, unusable: true})
+	return rules
 }
 
 // Reason returns why the file is unusable, or "" if it is usable.
@@ -304,10 +326,19 @@ func (r *Rule) match(path string, base int, dir bool) bool {
 
 // last returns the last rule that matches, nil if none does.
 func (r *Rules) last(path string, base int, dir bool) *Rule {
-	for i := len(r.rules) - 1; i >= 0; i-- {
-		if r.rules[i].match(path, base, dir) {
-			return &r.rules[i]
+	last := -1
+	for _, candidates := range [...][]int{r.exact[path], r.patterns} {
+		for _, i := range slices.Backward(candidates) {
+			if i < last {
+				break
+			}
+			if r.rules[i].match(path, base, dir) {
+				last = i
+			}
 		}
 	}
-	return nil
+	if last < 0 {
+		return nil
+	}
+	return &r.rules[last]
 }

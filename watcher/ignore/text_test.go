@@ -79,3 +79,16 @@ func TestLiteralMatchesAnyName(t *testing.T) {
 		}
 	}
 }
+
+func TestLastRuleWinsAmongPathsAndPatterns(t *testing.T) {
+	t.Parallel()
+	for text, wantLine := range map[string]int{
+		"/d/f\n!f": 2, "f\n!/d/f": 2, "d/f\nf\n/d/f\n/d/g": 3, "/d/f\n/d/f/": 1, "/d/f\n*.o": 1, "d/*\n/d/f/": 1,
+	} {
+		var s Set
+		s.Put("", Load([]byte(text)))
+		if m := s.Match("d/f", false); m.Rule == nil || m.Rule.Line != wantLine {
+			t.Errorf("%q: got %+v, want line %d", text, m.Rule, wantLine)
+		}
+	}
+}
