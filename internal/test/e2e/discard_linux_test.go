@@ -17,10 +17,12 @@ func (p metadataPair) discard(path, script string) {
 	lockstep(p.t, p.ctx, p.b, 1, commitArgs(path, "fails", script+"; false")...)
 }
 
+// checkHead checks that no revision after want has changed the folder.
 func (p metadataPair) checkHead(want uint64) {
 	p.t.Helper()
-	if got := p.change(p.b, ":"); got != want {
-		p.t.Errorf("the head moved from revision %d to %d", want, got)
+	p.change(p.b, ":")
+	if later := published(p.t, p.ctx, p.b, want); len(later) > 0 {
+		p.t.Errorf("the head moved from revision %d: %+v", want, later)
 	}
 }
 

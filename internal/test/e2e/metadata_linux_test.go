@@ -373,9 +373,7 @@ func TestMetadataInTransactions(t *testing.T) {
 	p.setXattr(p.a, "p/q/f", "user.tag", "blue")
 	finish(1)
 	begin(":", "echo >tmp; rm tmp")(0)
-	if p.change(p.a, ":") != rev+2 {
-		t.Error("a failed or empty transaction made a revision")
-	}
+	p.checkHead(rev + 2) // A failed or empty transaction changes nothing.
 	p.check(p.a, "stat -c %Y p/q/d", "1000")
 	p.checkXattr(p.a, "p/q/d", "user.tag", "red")
 	p.checkXattr(p.a, "p/q/f", "user.tag", "red")

@@ -54,7 +54,7 @@ func waitTransfers(t *testing.T, ctx context.Context, n *harness.Node, db string
 func checkHistory(t *testing.T, ctx context.Context, n *harness.Node, db string) (transfers []int) {
 	t.Helper()
 	for _, v := range versions(t, ctx, n, db) {
-		if v.Action == "delete" {
+		if v.Action == "delete" || v.Action == "set-aside" {
 			continue
 		}
 		private := filepath.Join(t.TempDir(), "copy")

@@ -180,7 +180,7 @@ func TestWebAPIContentIsInert(t *testing.T) {
 	parts := strings.Split(link, ".")
 	grant, err := base64.RawURLEncoding.DecodeString(parts[1])
 	must(t, err)
-	for from, to := range map[string]string{"a.html": "a.svg", `"expires":`: `"expires":9`} {
+	for from, to := range map[string]string{"a.html": "a.svg", `"issued":"2`: `"issued":"3`} {
 		forged := base64.RawURLEncoding.EncodeToString([]byte(strings.Replace(string(grant), from, to, 1)))
 		w.do(403, "GET", parts[0]+"."+forged, "")
 	}
