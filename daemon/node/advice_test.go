@@ -28,7 +28,7 @@ func TestAdviceForADirectoryWhoseHomeIsLost(t *testing.T) {
 	if err == nil || !strings.Contains(api.ErrorText(err), "lockstep machine leave") {
 		t.Errorf("a machine in a new cluster gets %v", err)
 	}
-	_, err = api.OpLeave.Call(stranger.ctx, stranger.client, api.LeaveRequest{})
+	_, err = api.OpLeave.Call(stranger.ctx, stranger.client, api.LeaveRequest{DryRun: true})
 	stranger.must(err)
 }
 

@@ -3057,6 +3057,9 @@ components:
           type:
             - array
             - "null"
+        history_lost:
+          type: boolean
+          x-omitempty: true
         last:
           type: boolean
           x-omitempty: true
