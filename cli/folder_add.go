@@ -260,13 +260,23 @@ func printJoined(w io.Writer, res api.FolderAddResult) error {
 			return err
 		}
 	}
-	if k := res.Saved; k != nil {
-		at := fmt.Sprintf("%s:%s@%d", res.Name, k.Path, k.Revision)
-		_, err := fmt.Fprintf(w, "saved your version of %s in history; to recover, run:\n  %s\n",
-			output.Plural(uint64(k.Files), "file", "files"), shell.Commandf("lockstep rollback %s", at))
-		return err
+	if res.Saved != nil {
+		printSaved(w, res.Name, *res.Saved)
 	}
 	return nil
+}
+
+// printSaved says how to get back the local files that have given way to the cluster's.
+func printSaved(w io.Writer, folder string, saved api.SavedFiles) {
+	files := output.Plural(uint64(saved.Files), "file", "files")
+	if saved.FirstRevision == saved.Revision {
+		undo := shell.Commandf("lockstep undo %s@%s", folder, api.FormatRevision(saved.Revision))
+		fmt.Fprintf(w, "saved your version of %s in history; to use it on all machines, run:\n  %s\n", files, undo)
+		return
+	}
+	fmt.Fprintf(w, "saved your version of %s in history, in revisions %d to %d\n", files, saved.FirstRevision, saved.Revision)
+	fmt.Fprintf(w, "to use it on all machines, run this for each that is marked as set aside:\n  %s\n",
+		shell.Commandf("lockstep undo %s@REVISION", folder))
 }
 
 // planRow is one line of a plan.

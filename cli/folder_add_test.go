@@ -31,7 +31,7 @@ func TestFolderAddPlan(t *testing.T) {
 		p.Prefer, p.NeedsPreference = r.Prefer, r.Prefer == ""
 		res := api.FolderAddResult{Name: "docs", Path: string(r.Path), Joined: true, DryRun: r.DryRun, Plan: &p}
 		if r.Prefer == "cluster" && !r.DryRun {
-			res.Saved = &api.SavedFiles{Path: "replaced-on-b-1", Revision: 7, Files: 150}
+			res.Saved = &api.SavedFiles{Path: "aside-r7", FirstRevision: 7, Revision: 7, Files: 150}
 		}
 		return res, nil
 	})
@@ -70,8 +70,8 @@ to replace with the cluster's version:
   x
   y
   and 148 more
-saved your version of 150 files in history; to recover, run:
-  lockstep rollback docs:replaced-on-b-1@7
+saved your version of 150 files in history; to use it on all machines, run:
+  lockstep undo docs@7
 `
 	if got != want || req.DryRun || req.Prefer != "cluster" {
 		t.Errorf("request %+v, got:\n%s\nwant:\n%s", req, got, want)
@@ -101,7 +101,7 @@ func TestUpPrintsJoinPlan(t *testing.T) {
 	rep := upReport{out: &out}
 	err := rep.printFolder(api.FolderAddResult{
 		Name: "docs", Path: "/w/d", Joined: true,
-		Plan: &api.FolderPlan{Different: planPaths(1, "x"), Prefer: "cluster"}, Saved: &api.SavedFiles{Path: "replaced-on-b-1", Revision: 7, Files: 1},
+		Plan: &api.FolderPlan{Different: planPaths(1, "x"), Prefer: "cluster"}, Saved: &api.SavedFiles{Path: "aside-r7", FirstRevision: 7, Revision: 7, Files: 1},
 	}, false)
 	want := `joined folder docs at /w/d
 FILES  STATUS     ACTION
@@ -109,8 +109,8 @@ FILES  STATUS     ACTION
 
 to replace with the cluster's version:
   x
-saved your version of 1 file in history; to recover, run:
-  lockstep rollback docs:replaced-on-b-1@7
+saved your version of 1 file in history; to use it on all machines, run:
+  lockstep undo docs@7
 `
 	if err != nil || out.String() != want {
 		t.Errorf("%v, got:\n%s", err, out.String())

@@ -245,12 +245,13 @@ type PlanPath struct {
 	NewMode string `json:"new_mode,omitempty"`
 }
 
-// SavedFiles locates the local files that were replaced by the cluster's versions. They exist
-// in history under the directory Path at Revision, after which the directory was deleted.
+// SavedFiles locates the local files that were replaced by the cluster's versions. The revisions from FirstRevision
+// to Revision have set them aside. Those of Revision can be read below the directory Path.
 type SavedFiles struct {
-	Path     string `json:"path"`
-	Revision uint64 `json:"revision"`
-	Files    int    `json:"files"`
+	Path          string `json:"path"`
+	FirstRevision uint64 `json:"first_revision"`
+	Revision      uint64 `json:"revision"`
+	Files         int    `json:"files"`
 }
 
 // FolderMoveRequest records that a folder's root has moved on this machine.

@@ -7,8 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"runtime"
-	"slices"
-	"time"
+	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -23,11 +22,11 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/manager/movein"
 	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
-	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
@@ -364,28 +363,20 @@ func (s *Service) applyPreference(ctx context.Context, f id.Folder, a *adopt.Ado
 	return nil, a.KeepBoth() // the engine will create conflict copies
 }
 
-// archiveLocal saves the differing local files in history. It commits them under a new
-// directory and immediately deletes it, so they can be restored but stay on no node's disk.
+// archiveLocal adds the differing local files to history as set aside.
 func (s *Service) archiveLocal(ctx context.Context, f id.Folder, a *adopt.Adopter) (*api.SavedFiles, error) {
-	dir := fmt.Sprintf("replaced-on-%s-%s", s.opts.NodeName, time.Now().UTC().Format("20060102-150405"))
-	creates, files, err := a.Archive(ctx, dir)
-	if err != nil || len(creates) == 0 {
+	if s.proposer.Level() < level.Aside {
+		return nil, reason.Errorf(reason.UpgradeUnfinished(),
+			"add folder: history can keep your versions only when the upgrade of your machines is finished; until then, you can keep both versions")
+	}
+	commits, files, err := a.Archive(ctx)
+	if err != nil || len(commits) == 0 {
 		return nil, err
 	}
-	newID, deletes := workspace.NewIDs(), make([]entry.Change, 0, len(creates))
-	for _, c := range slices.Backward(creates) {
-		deletes = append(deletes, entry.Change{ID: c.ID, Version: newID(), Base: c.Version, Old: c.New, Saved: c.Saved})
-	}
-	parts := slices.Collect(slices.Chunk(creates, command.MaxChanges))
-	complete := len(parts) - 1
-	parts = slices.AppendSeq(parts, slices.Chunk(deletes, command.MaxChanges))
 	ctx, cancel := s.opts.Quorum.CommitContext(ctx)
 	defer cancel()
-	outs, err := s.proposer.Series(ctx, f, len(parts), func(i int, _ id.Sequence) command.Command {
-		return command.CommitCmd{
-			Folder: f, Origin: command.OriginEdit, Message: api.Message(reason.SavedBeforeJoining()),
-			Changes: parts[i],
-		}
+	outs, err := s.proposer.Series(ctx, f, len(commits), func(i int, _ id.Sequence) command.Command {
+		return commits[i].Command(f)
 	})
 	if err != nil {
 		return nil, s.opts.Quorum.CommitError("add folder", err, "no local files were changed; try again later")
@@ -395,7 +386,15 @@ func (s *Service) archiveLocal(ctx context.Context, f id.Folder, a *adopt.Adopte
 			return nil, fmt.Errorf("add folder: the cluster refused to save the differing files in history: %s", o.Reason)
 		}
 	}
-	return &api.SavedFiles{Path: dir, Revision: uint64(outs[complete].Revision), Files: files}, nil
+	last := outs[len(outs)-1].Revision
+	saved := &api.SavedFiles{FirstRevision: uint64(outs[0].Revision), Revision: uint64(last), Files: files}
+	v := s.machine.View()
+	defer v.Close()
+	err = v.In(f).SetAside("", last, last, func(x meta.Version) error {
+		saved.Path, _, _ = strings.Cut(string(x.Path), "/")
+		return nil
+	})
+	return saved, err
 }
 
 // planOf converts a plan to its API form. pruned is true if the folder's history has been

@@ -294,6 +294,14 @@ func TestPreferCluster(t *testing.T) {
 			t.Errorf("history has %q of %s, want %q", got, p, text)
 		}
 	}
+	newest := api.LogRequest{Target: api.Target{Folder: "docs", Rel: "edited here"}, Limit: 1}
+	_, err = api.OpLog.Call(r.ctx, r.c, newest, func(e api.LogEntry) error {
+		if e.Version.Action != "set-aside" || e.Version.Revision != res.Saved.Revision {
+			t.Errorf("the file's log starts with %+v, want the version that was set aside", e.Version)
+		}
+		return nil
+	})
+	r.ok(res, err)
 	r.waitSynced()
 	r.checkJoined(map[string]string{
 		"equal": "same", "older": "2", "much older": "3", "moved to": "moving", "only here": "new", "only there": "t",

@@ -16,9 +16,6 @@ var (
 		Text: "the system clock is {count:plain} days ahead of the last trusted time and no other member is online to confirm it; " +
 			"for the next {seconds} of uptime, revision ages are computed as of {time:day}; correct the clock if it is wrong",
 	})
-	SavedBeforeJoining = define("saved_before_joining", Message{
-		Text: "local files saved before joining with --prefer cluster",
-	})
 	RecoverRequested = define("recover_requested", Message{Text: "you asked it to"})
 )
 

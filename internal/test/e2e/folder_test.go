@@ -298,8 +298,8 @@ func TestAddFolderWithStaleFiles(t *testing.T) {
 	if fb.ConflictsOpen != 0 {
 		t.Errorf("got %d conflicts, want none", fb.ConflictsOpen)
 	}
-	// Saving the differing files takes two commits. The stale files add none.
-	if fb.HeadRevision != before.HeadRevision+2 || res.Saved == nil || res.Saved.Files != differ {
+	// Saving the differing files takes one commit. The stale files add none.
+	if fb.HeadRevision != before.HeadRevision+1 || res.Saved == nil || res.Saved.Files != differ {
 		t.Errorf("head %d, was %d; kept %+v", fb.HeadRevision, before.HeadRevision, res.Saved)
 	}
 	if limit := int64(len(stale)) * 4096 * 5 / 4; fb.WireBytesReceived > limit {

@@ -367,7 +367,7 @@ func (n *node) adopt(ctx context.Context, prefer string) {
 	case "mine":
 		must(s.PreferMine())
 	case "cluster":
-		_, _, err := s.Archive(ctx, "replaced")
+		_, _, err := s.Archive(ctx)
 		must(err)
 		must(s.PreferCluster())
 	default:

@@ -2,10 +2,11 @@ package adopt
 
 import (
 	"context"
+	"fmt"
 	"io"
-	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/repair/aside"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
@@ -40,23 +41,9 @@ func (a *Adopter) adoptAsEdit(it *item, base entry.Version) {
 	}
 }
 
-// Archive durably stores the differing files. It returns changes that create them in a new top-level
-// directory, parents first, and the number of files. A file that cannot be read remains a conflict.
-func (a *Adopter) Archive(ctx context.Context, name string) (changes []entry.Change, files int, err error) {
-	newID, now := workspace.NewIDs(), entry.TimeOf(time.Now())
-	var create func(*item) entry.ID
-	create = func(it *item) entry.ID {
-		if it.archived == (entry.ID{}) {
-			e := entry.Entry{Kind: entry.Dir, Location: entry.Location{Name: name}, Attributes: entry.Attributes{Mode: 0o700}}
-			if it.parent != nil {
-				e = it.row.Entry
-				e.Parent = create(it.parent)
-			}
-			it.archived = newID()
-			changes = append(changes, entry.Change{ID: it.archived, Version: newID(), New: e, Saved: now})
-		}
-		return it.archived
-	}
+// Archive durably stores the differing files. It returns the commits that set them aside, and the number of
+// files. A file that cannot be read remains a conflict.
+func (a *Adopter) Archive(ctx context.Context) (commits []*aside.Commit, files int, err error) {
 	for _, it := range a.differing {
 		if it.row.Kind == entry.File && sqlite.IsValidSize(it.row.Stat.Size) {
 			if isDatabase, err := workspace.Consolidate(a.fs, it.path); err != nil {
@@ -69,23 +56,35 @@ func (a *Adopter) Archive(ctx context.Context, name string) (changes []entry.Cha
 		if err != nil {
 			return nil, 0, err
 		}
-		if !ok || (id.Path(name)+"/"+it.path).Check() != nil {
+		if !ok {
 			continue
 		}
-		create(it)
+		if len(commits) == 0 || commits[len(commits)-1].IsFull() {
+			commits = append(commits, aside.NewCommit())
+		}
+		if it.archived, err = commits[len(commits)-1].Add(it.path, it.row.Entry, it.ancestor); err != nil {
+			return nil, 0, fmt.Errorf("set %q aside: %w", string(it.path), err)
+		}
 		if it.row.Kind != entry.Dir {
 			files++
 		}
 	}
-	return changes, files, a.ws.Chunks.Sync(ctx)
+	return commits, files, a.ws.Chunks.Sync(ctx)
+}
+
+// ancestor describes the directory p, which must be above the item.
+func (it *item) ancestor(p id.Path) (entry.Entry, error) {
+	for it.path != p {
+		it = it.parent
+	}
+	return it.row.Entry, nil
 }
 
 func (a *Adopter) pack(ctx context.Context, it *item, r io.ReaderAt) (chunks.File, error) {
 	return a.ws.Chunks.Ingest(ctx, r, it.row.Stat.Size, chunks.Pack)
 }
 
-// PreferCluster lets the head replace the archived files. The caller must first commit the changes
-// from Archive, and then the deletion of those entries.
+// PreferCluster lets the head replace the archived files. The commits from Archive must be in history first.
 func (a *Adopter) PreferCluster() error {
 	for _, it := range a.differing {
 		switch {
@@ -93,7 +92,7 @@ func (a *Adopter) PreferCluster() error {
 		case it.head.Kind == it.row.Kind:
 			a.adopt(it, it.head.ID, entry.VersionID{})
 		default:
-			a.adopt(it, it.archived, entry.VersionID{}) // That entry is deleted, so this one is removed.
+			a.adopt(it, it.archived, entry.VersionID{}) // That entry is only in history, so this one is removed.
 		}
 	}
 	return a.flush()

@@ -6,6 +6,8 @@
 // the same write to the local store, so after a crash it simply looks again. The files stay until the user deletes them.
 //
 // A file is never sent if an ignore rule matches its path, or if it was there before this machine began to record.
+//
+// Joining a folder needs a quorum anyway, so it makes a [Commit] of the files that give way, and does not move them.
 package aside
 
 import (
@@ -152,7 +154,7 @@ func (r *Recorder) Record(ctx context.Context) (complete bool) {
 			if err := s.add(ctx, x); err != nil {
 				failed(x.path(), err)
 			}
-			if s.isFull() {
+			if s.commit.IsFull() {
 				return s.queue(ctx)
 			}
 			return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"time"
 
 	"github.com/zeebo/blake3"
 
@@ -15,40 +14,27 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-// maxChanges is the number of changes after which a commit is queued. That many fit in one command even if all are
-// symlinks with the longest target, and so do the directories of one more file.
-const maxChanges = 1000
-
 // save collects the files of one directory for a commit.
 type save struct {
-	opts  Options
-	ws    *workspace.Workspace
-	fs    vfs.FS
-	newID func() [16]byte
+	opts Options
+	ws   *workspace.Workspace
+	fs   vfs.FS
 
-	changes []entry.Change
-	// dirs has the directories that changes create, by their former paths.
-	dirs map[id.Path]entry.ID
+	commit *Commit
 	// marks has the marks to store together with the commit.
 	marks map[id.Path]string
-	// release ends the lease that protects the content of changes until they are queued. It may be nil.
+	// release ends the lease that protects the content of commit until it is queued. It may be nil.
 	release func()
 }
 
 func newSave(r *Recorder, f vfs.FS) *save {
-	return &save{
-		opts: r.opts, ws: r.ws, fs: f, newID: workspace.NewIDs(),
-		dirs: map[id.Path]entry.ID{}, marks: map[id.Path]string{},
-	}
+	return &save{opts: r.opts, ws: r.ws, fs: f, commit: NewCommit(), marks: map[id.Path]string{}}
 }
-
-func (s *save) isFull() bool { return len(s.changes) >= maxChanges }
 
 // discard forgets what has not been queued.
 func (s *save) discard() {
@@ -56,12 +42,11 @@ func (s *save) discard() {
 		s.release()
 	}
 	s.release = nil
-	s.changes = nil
-	clear(s.dirs)
+	s.commit = NewCommit()
 	clear(s.marks)
 }
 
-// queue stores the marks, and queues the changes if there are any.
+// queue stores the marks, and queues the commit unless it is empty.
 func (s *save) queue(ctx context.Context) error {
 	defer s.discard()
 	if len(s.marks) == 0 {
@@ -74,10 +59,10 @@ func (s *save) queue(ctx context.Context) error {
 	for p, mark := range s.marks {
 		b.SetAsideMark(s.ws.ID, p, mark)
 	}
-	if len(s.changes) == 0 {
+	if s.commit.IsEmpty() {
 		return b.Commit(false)
 	}
-	return s.opts.Queue(ctx, b, command.CommitCmd{Folder: s.ws.ID, Origin: command.OriginSetAside, Changes: s.changes})
+	return s.opts.Queue(ctx, b, s.commit.Command(s.ws.ID))
 }
 
 // add examines x unless that has been done, and adds it to the commit if history needs it.
@@ -101,7 +86,7 @@ func (s *save) add(ctx context.Context, x file) error {
 		return err
 	}
 	if isNeeded {
-		if err := s.create(x.dir, x.from, x.stat, content); err != nil {
+		if err := s.create(x, content); err != nil {
 			return err
 		}
 	}
@@ -208,28 +193,12 @@ func (s *save) isNeeded(x file, content entry.Content) (bool, error) {
 	return !had, err
 }
 
-// create adds the change that creates what was set aside from p into dir, after those for its parents.
-func (s *save) create(dir, p id.Path, st vfs.Stat, content entry.Content) error {
-	if _, exists := s.dirs[p.Dir()]; !exists && p.Dir() != "" {
-		parent, err := s.fs.Lstat(dir + "/" + p.Dir())
-		if err != nil {
-			return err
-		}
-		if err := s.create(dir, p.Dir(), parent, entry.Content{}); err != nil {
-			return err
-		}
-	}
-	value := entry.Entry{
-		Kind: reconcile.KindOf(st), Location: entry.Location{Parent: s.dirs[p.Dir()], Name: p.Base()},
-		Content: content, Attributes: reconcile.AttributesOf(st),
-	}
-	c := entry.Change{ID: s.newID(), Version: s.newID(), New: value, Saved: entry.TimeOf(time.Now())}
-	if err := c.Check(); err != nil { // The cluster would refuse the commit, and all later ones would wait behind it.
-		return err
-	}
-	s.changes = append(s.changes, c)
-	if value.Kind == entry.Dir {
-		s.dirs[p] = c.ID
-	}
-	return nil
+// create adds x to the commit.
+func (s *save) create(x file, content entry.Content) error {
+	value := entry.Entry{Kind: reconcile.KindOf(x.stat), Content: content, Attributes: reconcile.AttributesOf(x.stat)}
+	_, err := s.commit.Add(x.from, value, func(p id.Path) (entry.Entry, error) {
+		st, err := s.fs.Lstat(x.dir + "/" + p)
+		return entry.Entry{Kind: entry.Dir, Attributes: reconcile.AttributesOf(st)}, err
+	})
+	return err
 }

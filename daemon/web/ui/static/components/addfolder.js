@@ -259,7 +259,7 @@ export function AddFolderDialog({ name = "", path }) {
       notify(`Added ${title}: ${result.notice}`);
       return;
     }
-    const saved = result.saved ? `. The replaced files are in its history, under ${result.saved.path}` : "";
+    const saved = result.saved ? ". Each replaced file is under its Versions, marked Set aside" : "";
     const next = result.joined ? "" : ". To sync it on another machine, choose Sync here on that machine's Home page";
     const unmatched = result.unmatched
       ? `. Nothing in it matches ${result.unmatched.join(", ")}; check Paths to sync in its settings`
