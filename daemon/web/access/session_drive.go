@@ -52,7 +52,27 @@ func (o driveOperations) stat(ctx context.Context, r api.DriveStatRequest) (api.
 		return api.DriveEntry{}, err
 	}
 	e, err := a.Stat(ctx, id.Path(r.Path))
+	if isNotFound(err) && a.revision != 0 {
+		e, err = a.statHidden(id.Path(r.Path))
+	}
 	e.Revision = uint64(a.revision)
+	return e, err
+}
+
+// statHidden describes a file that a's revision has put only in history: one that was set aside, or that has lost a
+// conflict. No listing of the drive has such a file, but the log gives its path.
+func (a *Access) statHidden(p id.Path) (e api.DriveEntry, err error) {
+	err = a.look(func(s *sight) error {
+		x, _, err := s.view.In(s.share.Folder).At(p, a.revision)
+		if err != nil {
+			return err
+		}
+		if x.Revision != a.revision || x.Lost.Kind != entry.File {
+			return pathError(reason.DriveNotFound, p)
+		}
+		e, err = s.findReadable(api.DriveEntry{ID: x.ID.String(), Version: x.VersionID.String()})
+		return err
+	})
 	return e, err
 }
 
