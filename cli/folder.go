@@ -366,7 +366,7 @@ The deletions that got through before the rest was held are undone too.
 
 Local files that are replaced are moved to .lockstep/reverted in the folder, and
 stay there until you delete them. History keeps them as set aside, so your other
-machines can read them.
+machines can read them. On a terminal, you are asked first.
 
 If the folder was restored from a backup, this lets it catch up with the other
 machines. Files that you have edited or created since are kept and synced.`,
@@ -375,15 +375,43 @@ machines. Files that you have edited or created since are kept and synced.`,
 			return runFolderRevert(cmd.Context(), a, api.FolderRevertRequest{Name: args[0], DryRun: dryRun})
 		},
 	}
+	cmd.Flags().BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask before setting local files aside")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
 	return cmd
 }
 
 const setAsideNote = "in a folder of your own, history keeps such files too, where your other machines can read them"
 
+// confirmFolderRevert asks before r sets files aside, because they may never have been meant to leave this machine.
+func confirmFolderRevert(ctx context.Context, a *app, svc api.Service, r api.FolderRevertRequest) error {
+	if r.DryRun || !a.prompt.ShouldAsk() {
+		return nil
+	}
+	r.DryRun = true
+	preview, err := api.OpFolderRevert.Call(ctx, svc, r)
+	if err != nil || preview.Displaced == 0 {
+		return err
+	}
+	fmt.Fprintln(a.out.Stderr, explainSettingAside(titlesOf(ctx, svc).of(preview.Name), preview))
+	fmt.Fprintln(a.out.Stderr, setAsideNote)
+	return a.prompt.Confirm(ctx, "Revert?", errors.New("revert: nothing was changed"))
+}
+
+// explainSettingAside says what a revert would move out of the folder.
+func explainSettingAside(title string, preview api.FolderRevertResult) string {
+	moved := output.Plural(uint64(preview.Displaced), "path", "paths") + " with local changes"
+	if preview.FromBackup {
+		moved = output.Plural(uint64(preview.Displaced), "outdated file", "outdated files")
+	}
+	return fmt.Sprintf("%s: would move %s to .lockstep/reverted", title, moved)
+}
+
 func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) error {
 	svc, err := a.daemon.service()
 	if err != nil {
+		return err
+	}
+	if err := confirmFolderRevert(ctx, a, svc, r); err != nil {
 		return err
 	}
 	res, err := api.OpFolderRevert.Call(ctx, svc, r)
@@ -401,7 +429,7 @@ func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) err
 	printRestored(a, title, res)
 	switch {
 	case res.Displaced > 0 && res.DryRun:
-		fmt.Fprintf(a.out.Stdout, "%s: would move %s with local changes to .lockstep/reverted\n", title, output.Plural(uint64(res.Displaced), "path", "paths"))
+		fmt.Fprintln(a.out.Stdout, explainSettingAside(title, res))
 	case res.Displaced > 0:
 		fmt.Fprintf(a.out.Stdout, "%s: moved %s with local changes to %s\n", title, output.Plural(uint64(res.Displaced), "path", "paths"), output.Printable(res.DisplacedDir))
 	}
@@ -445,7 +473,7 @@ func printCatchUp(a *app, title string, res api.FolderRevertResult) {
 	}
 	if res.DryRun {
 		fmt.Fprintf(a.out.Stdout, "%s: would bring back %s, and keep %s changed since the restore\n", title, received, edited)
-		fmt.Fprintf(a.out.Stdout, "%s: would move %s to .lockstep/reverted\n", title, outdated)
+		fmt.Fprintln(a.out.Stdout, explainSettingAside(title, res))
 		return
 	}
 	fmt.Fprintf(a.out.Stdout, "%s: bringing back %s, and keeping %s changed since the restore\n", title, received, edited)
