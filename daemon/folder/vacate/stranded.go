@@ -42,11 +42,14 @@ type search struct {
 	ws              *workspace.Workspace
 	fs              vfs.FS
 	folder          *meta.FolderView
+	paths           *meta.Paths
 	only, unignored *ignore.Only
 	rules           ignore.Set
 	examined        int
 	compared        int64
 	unsent, others  Stranded
+	// synced caches wasSynced, which is asked about the same place for each file in it.
+	synced map[id.Path]bool
 }
 
 // FindStranded searches the places that only, which must not be nil, excludes. unignored is as in
@@ -59,7 +62,16 @@ func FindStranded(ctx context.Context, ws *workspace.Workspace, only, unignored 
 	defer f.Close()
 	view := ws.Machine.View()
 	defer view.Close()
-	s := search{ws: ws, fs: f, folder: view.In(ws.ID), only: only, unignored: unignored, unsent: Stranded{Unsent: true}}
+	folder := view.In(ws.ID)
+	paths, err := folder.Paths()
+	if err != nil {
+		return Stranded{}, err
+	}
+	defer paths.Close() // At has reported any error.
+	s := search{
+		ws: ws, fs: f, folder: folder, paths: paths, only: only, unignored: unignored,
+		unsent: Stranded{Unsent: true}, synced: map[id.Path]bool{},
+	}
 	// Breadth first, so that one large directory tree does not hide the others.
 	queue := []id.Path{""}
 	for len(queue) > 0 {
@@ -139,7 +151,12 @@ func (s *search) placeOf(p id.Path) id.Path {
 }
 
 func (s *search) wasSynced(p id.Path) (bool, error) {
-	return s.anyVersion(p, func(entry.Entry) bool { return true })
+	if was, isKnown := s.synced[p]; isKnown {
+		return was, nil
+	}
+	was, err := s.anyVersion(p, func(entry.Entry) bool { return true })
+	s.synced[p] = was
+	return was, err
 }
 
 func (s *search) count(p id.Path, st vfs.Stat) error {
@@ -205,7 +222,15 @@ func (s *search) isCopy(p id.Path, st vfs.Stat) (bool, error) {
 
 // anyVersion reports whether matches accepts one of the retained versions of p.
 func (s *search) anyVersion(p id.Path, matches func(entry.Entry) bool) (bool, error) {
-	err := s.folder.History(p, func(v meta.Version) error {
+	// Most files are copies of the newest version, which is much quicker to look up than the history.
+	newest, found, err := s.paths.At(p, ^id.Revision(0))
+	if err != nil {
+		return false, err
+	}
+	if found && matches(newest.Entry) {
+		return true, nil
+	}
+	err = s.folder.History(p, func(v meta.Version) error {
 		if matches(v.Entry) {
 			return errStop
 		}
