@@ -335,7 +335,11 @@ func (p *rollbackPreview) add(c api.RollbackChange) error {
 	if c.Kind == "file" {
 		sz = output.Size(c.Size)
 	}
-	return p.table.AddTo(p.a.out.Results(), c.Action, c.Kind, sz, output.Printable(c.Path))
+	path := output.Printable(c.Path)
+	if c.From != "" {
+		path = output.Printable(c.From) + " -> " + path
+	}
+	return p.table.AddTo(p.a.out.Results(), c.Action, c.Kind, sz, path)
 }
 
 func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {

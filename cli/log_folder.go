@@ -50,7 +50,7 @@ func formatRevision(c api.LogCommit, withHash bool) string {
 	if unlistedChanges(c) > 0 {
 		total := ""
 		if c.Tally != nil {
-			total = fmt.Sprintf(": %s in all", changeTotal(*c.Tally))
+			total = fmt.Sprintf(": %s in this revision", changeTotal(*c.Tally))
 		}
 		fmt.Fprintf(&sb, "  and more%s\n", total)
 	}

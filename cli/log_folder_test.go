@@ -60,7 +60,7 @@ revision 1  TIME  on laptop (import)
   added     2
   added     3
   added     4
-  and more: 19,000 files in all
+  and more: 19,000 files in this revision
 `, "TIME", output.Time(commitTime))
 	if out := w.run(t, 0, "log", "docs"); out != want {
 		t.Errorf("got\n%swant\n%s", out, want)

@@ -272,7 +272,7 @@ type LogCommit struct {
 	// PrunedBefore counts the pruned revisions that immediately precede this one.
 	PrunedBefore uint64 `json:"pruned_before,omitempty"`
 	// Tally is the size of the commit, whose Changes counts a moved directory as one and includes other directories.
-	// A log has it only with LogRequest.Sample, and omits it once it has counted 200,000 paths.
+	// A log has it only if LogRequest.Sample leaves changes out, and omits it once it has counted 40,000 paths.
 	Tally *Tally `json:"tally,omitempty"`
 	// Sample has the commit's first changes if LogRequest.Sample is set. It omits paths that only
 	// moved with their directory, and may end early after the rename of a large directory.
@@ -348,7 +348,7 @@ type RollbackRequest struct {
 type RollbackChange struct {
 	Path    string `json:"path"`
 	PathB64 string `json:"path_b64,omitempty"`
-	// Action is "create", "modify", "attributes" or "delete". An undo also has "rename" and "skip".
+	// Action is "create", "modify", "attributes", "rename" or "delete". An undo also has "skip".
 	Action string `json:"action"`
 	Kind   string `json:"kind"`
 	Size   int64  `json:"size"`

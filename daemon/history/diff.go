@@ -55,7 +55,9 @@ func (s *reader) show(ctx context.Context, r api.ShowRequest, emit func(api.Show
 			return err
 		}
 		head.Changes = 1
-		head.Tally = tallyOfSave(old, saved)
+		var counter revisions.Counter
+		counter.Add(old, saved)
+		head.Tally = new(counter.Tally())
 		if err := emit(api.ShowItem{Commit: &head}); err != nil {
 			return err
 		}

@@ -194,20 +194,23 @@ func (l *logQuery) emitCommit(c meta.Commit, prunedBefore uint64) error {
 		x.Changes = 1
 		old, saved, err := versionsOf(l.folder, save)
 		if l.req.Sample > 0 {
-			x.Tally = tallyOfSave(old, saved)
 			x.Sample = []api.PathChange{pathChange(l.v, l.f.ID, l.f.ID, old, saved, "")}
 		}
 		return api.LogEntry{Commit: x}, err
 	})
 }
 
-// sample gives x the first changes of c and its size, if they are wanted.
+// sample gives x the first changes of c, if they are wanted. It adds the size of c only if they are not all, because
+// counting visits every file of a directory that has moved.
 func (l *logQuery) sample(x *api.LogCommit, c meta.Commit) (err error) {
 	if l.req.Sample == 0 {
 		return nil
 	}
 	if x.Sample, err = sampleChanges(l.v, l.f.ID, c.Revision, l.req.Sample); err != nil {
 		return err
+	}
+	if c.Changes <= uint64(l.req.Sample) {
+		return nil
 	}
 	counter, err := l.budget.Count(l.folder, c)
 	if err != nil || counter == nil {
@@ -217,13 +220,6 @@ func (l *logQuery) sample(x *api.LogCommit, c meta.Commit) (err error) {
 		x.Tally = &tally
 	}
 	return nil
-}
-
-// tallyOfSave counts a save that took several revisions.
-func tallyOfSave(old, saved meta.Version) *api.Tally {
-	var counter revisions.Counter
-	counter.Add(old, saved)
-	return new(counter.Tally())
 }
 
 // versionsOf returns the file before and after a save.

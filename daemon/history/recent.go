@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -63,10 +64,11 @@ type burst struct {
 	count  uint64
 	dir    id.Path
 	listed []api.RecentChange // its changes, unless it is summarized
-	// files has all that its commits have changed by its action, whether or not that is news. uncounted
-	// estimates how many more there are in commits that were too large to read.
-	files     map[entry.ID]bool
-	uncounted uint64
+	// files has all that its commits have changed by its action, whether or not that is news, unless isEstimate is set.
+	// uncounted estimates how many more there are in commits that were too large to read.
+	files      map[entry.ID]bool
+	isEstimate bool
+	uncounted  uint64
 	// whole is the size of the newest commit if no other burst has a part of that, and else nil.
 	whole *api.Tally
 }
@@ -83,6 +85,17 @@ func (b *burst) isSummarized() bool {
 	return b.count > maxListed
 }
 
+// countable is a commit that is part of bursts. Counting it is slow, and is put off until it is known that one of them
+// shows a number.
+type countable struct {
+	commit meta.Commit
+	bursts []*burst
+	// byAction has the bursts by the actions that they had when the commit was added.
+	byAction map[string]*burst
+	// owners has the burst of each entry that is news. It is nil if the commit was too large to examine.
+	owners map[entry.ID]*burst
+}
+
 // recentQuery groups the changes of one folder, from the newest back.
 type recentQuery struct {
 	*folderHead
@@ -93,6 +106,8 @@ type recentQuery struct {
 	growing  *burst              // the one that was last added to
 	examined uint64
 	budget   revisions.Budget
+	// toCount has the commits whose bursts may lack files, newest first.
+	toCount []countable
 	// owners has the burst of each entry that is news in the current commit.
 	owners map[entry.ID]*burst
 	// A file keeps its entry when it is renamed, and its path when it is replaced.
@@ -114,6 +129,11 @@ func (q *recentQuery) run(ctx context.Context) (res api.RecentResult, err error)
 	if err := ignoreStop(err); err != nil {
 		return res, err
 	}
+	for _, c := range q.toCount {
+		if err := errors.Join(ctx.Err(), q.countFiles(c)); err != nil {
+			return res, err
+		}
+	}
 	for _, b := range q.bursts {
 		if !b.isSummarized() {
 			res.Items = append(res.Items, b.listed...)
@@ -130,7 +150,8 @@ func (q *recentQuery) addCommit(c meta.Commit) error {
 	}
 	q.owners = map[entry.ID]*burst{}
 	if c.Changes > maxListed && q.examined+c.Changes > maxRecentChanges {
-		return q.addUnexamined(c)
+		q.addUnexamined(c)
+		return nil
 	}
 	q.examined += c.Changes
 	save := q.saves.Of(c.Revision)
@@ -147,7 +168,8 @@ func (q *recentQuery) addCommit(c meta.Commit) error {
 				return nil
 			}
 		}
-		return q.countFiles(c, slices.Collect(maps.Values(q.owners)))
+		q.countLater(c, slices.Collect(maps.Values(q.owners)), q.owners)
+		return nil
 	}
 	if q.saves.Last(save) != c.Revision {
 		return nil
@@ -161,41 +183,51 @@ func (q *recentQuery) addCommit(c meta.Commit) error {
 	return nil
 }
 
-// countFiles gives the files that c has changed to the bursts that have a part of c, which may be named repeatedly.
-// It includes the files that are not news, because the log and an undo count those too.
-func (q *recentQuery) countFiles(c meta.Commit, bursts []*burst) error {
+// countLater notes the bursts that have a part of c, which may be named repeatedly.
+func (q *recentQuery) countLater(c meta.Commit, bursts []*burst, owners map[entry.ID]*burst) {
 	byAction := map[string]*burst{}
 	for _, b := range bursts {
 		byAction[b.action] = b
 	}
-	if len(byAction) == 0 {
+	q.toCount = append(q.toCount, countable{commit: c, bursts: bursts, byAction: byAction, owners: owners})
+}
+
+// countFiles gives the files that a commit has changed to its bursts. It includes the files that are not news, because
+// the log and an undo count those too.
+func (q *recentQuery) countFiles(c countable) error {
+	if !slices.ContainsFunc(c.bursts, (*burst).isSummarized) {
 		return nil
 	}
-	counter, err := q.budget.Count(q.folder, c)
+	counter, err := q.budget.Count(q.folder, c.commit)
 	if err != nil {
 		return err
 	}
 	if counter == nil {
-		bursts[0].uncounted += c.Changes
+		for _, b := range c.byAction {
+			b.isEstimate = true
+			if c.owners == nil { // Otherwise the burst already has the files that are news.
+				b.uncounted += c.commit.Changes
+			}
+		}
 		return nil
 	}
 	for x := range counter.Entries() {
-		b := cmp.Or(q.owners[x.ID], byAction[x.Action], byAction[api.ActionMixed])
+		b := cmp.Or(c.owners[x.ID], c.byAction[x.Action], c.byAction[api.ActionMixed])
 		if b == nil && x.Action != "delete" {
-			b = byAction[actionRecover]
+			b = c.byAction[actionRecover]
 		}
-		if b != nil && !x.IsDirectory {
+		if b != nil && x.Kind != entry.Dir {
 			b.files[x.ID] = true
 		}
 	}
-	if b := bursts[0]; len(byAction) == 1 && b.newest.Revision == c.Revision {
+	if b := c.bursts[0]; len(c.byAction) == 1 && b.newest.Revision == c.commit.Revision {
 		b.whole = new(counter.Tally())
 	}
 	return nil
 }
 
 // addUnexamined counts the changes of c, as part of the large burst that follows it if there is one.
-func (q *recentQuery) addUnexamined(c meta.Commit) error {
+func (q *recentQuery) addUnexamined(c meta.Commit) {
 	b := q.growing
 	isSameImport := b.continuesWith(c) && b.count > maxListed && b.newest.Node == c.Node
 	if !isSameImport {
@@ -205,7 +237,7 @@ func (q *recentQuery) addUnexamined(c meta.Commit) error {
 	b.dir = ""
 	b.oldest = c
 	b.count += c.Changes
-	return q.countFiles(c, []*burst{b})
+	q.countLater(c, []*burst{b}, nil)
 }
 
 // extend returns the burst to which a change of c belongs.
@@ -330,7 +362,7 @@ func (q *recentQuery) summarize(b *burst) api.RecentChange {
 	change := api.RecentChange{
 		Folder: q.name, LogVersion: *q.reader.logVersion(q.view, b.newest, dir, dir),
 		FirstRevision: revisions.PublicNumber(q.folder, b.oldest.Revision),
-		Count:         uint64(len(b.files)) + b.uncounted, IsEstimate: b.uncounted > 0,
+		Count:         uint64(len(b.files)) + b.uncounted, IsEstimate: b.isEstimate,
 	}
 	change.Action = b.action
 	if b.whole != nil && b.oldest.Revision == b.newest.Revision {

@@ -5729,6 +5729,10 @@ components:
         files:
           format: int64
           type: integer
+        first_revision:
+          format: int64
+          minimum: 0
+          type: integer
         path:
           type: string
         revision:

@@ -7,6 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -14,11 +15,13 @@ import (
 // log all count with it, so they agree. The zero value is ready to use.
 type Counter struct {
 	paths []changedPath
-	// left and arrived have the entries that leave a path, and those that come to one.
-	left, arrived map[entry.ID]bool
+	// left has the path that an entry leaves, and arrived the entries that come to one.
+	left    map[entry.ID]id.Path
+	arrived map[entry.ID]bool
 }
 
 type changedPath struct {
+	path          id.Path
 	before, after pathState
 	action        string // if no entry has moved
 }
@@ -26,27 +29,32 @@ type changedPath struct {
 type pathState struct {
 	id   entry.ID
 	kind entry.Kind
+	size int64
 }
 
 func (s pathState) exists() bool { return s.kind != entry.Absent }
 
-// Add records the states of one path, of which only ID and Entry matter. Moving a directory changes all paths
-// below it.
+func (s pathState) isSameEntry(other pathState) bool { return s.id == other.id && s.kind == other.kind }
+
+func stateOf(x meta.Version) pathState { return pathState{x.ID, x.Entry.Kind, x.Entry.Size} }
+
+// Add records the states of one path, of which only Path, ID and Entry matter. Moving a directory changes
+// all paths below it.
 func (c *Counter) Add(before, after meta.Version) {
 	if c.left == nil {
-		c.left = map[entry.ID]bool{}
+		c.left = map[entry.ID]id.Path{}
 		c.arrived = map[entry.ID]bool{}
 	}
 	p := changedPath{
-		before: pathState{before.ID, before.Entry.Kind}, after: pathState{after.ID, after.Entry.Kind},
+		path: after.Path, before: stateOf(before), after: stateOf(after),
 		action: Action(before.Entry, after.Entry, ""),
 	}
 	c.paths = append(c.paths, p)
-	if p.before == p.after {
+	if p.before.isSameEntry(p.after) {
 		return
 	}
 	if p.before.exists() {
-		c.left[before.ID] = true
+		c.left[before.ID] = before.Path
 	}
 	if p.after.exists() {
 		c.arrived[after.ID] = true
@@ -55,9 +63,12 @@ func (c *Counter) Add(before, after meta.Version) {
 
 // EntryChange is what a change does to one entry.
 type EntryChange struct {
-	ID          entry.ID
-	Action      string
-	IsDirectory bool
+	ID     entry.ID
+	Action string
+	Kind   entry.Kind
+	Size   int64
+	// From is the path that the entry leaves for Path, if Action is "rename".
+	Path, From id.Path
 }
 
 // Entries yields each entry that changes, once. A file that takes the place of another is one modification.
@@ -75,14 +86,18 @@ func (c *Counter) Entries() iter.Seq[EntryChange] {
 
 func (c *Counter) entriesAt(p changedPath) (changes []EntryChange) {
 	add := func(s pathState, action string) {
-		changes = append(changes, EntryChange{ID: s.id, Action: action, IsDirectory: s.kind == entry.Dir})
+		x := EntryChange{ID: s.id, Action: action, Kind: s.kind, Size: s.size, Path: p.path}
+		if action == "rename" {
+			x.From = c.left[s.id]
+		}
+		changes = append(changes, x)
 	}
-	isSameEntry := p.before == p.after
+	_, hasMoved := c.left[p.after.id]
 	isLost := p.before.exists() && !c.arrived[p.before.id]
-	isNew := p.after.exists() && !c.left[p.after.id]
+	isNew := p.after.exists() && !hasMoved
 	isSameSort := (p.before.kind == entry.Dir) == (p.after.kind == entry.Dir)
 	isReplaced := isLost && isNew && isSameSort
-	if isSameEntry || isReplaced {
+	if p.before.isSameEntry(p.after) || isReplaced {
 		add(p.after, p.action)
 		return changes
 	}
@@ -100,7 +115,7 @@ func (c *Counter) entriesAt(p changedPath) (changes []EntryChange) {
 // Tally adds up Entries.
 func (c *Counter) Tally() (t api.Tally) {
 	for x := range c.Entries() {
-		t.Add(x.Action, x.IsDirectory)
+		t.Add(x.Action, x.Kind == entry.Dir)
 	}
 	return t
 }
@@ -114,8 +129,9 @@ func CountRevision(folder *meta.FolderView, p id.Path, r id.Revision) (*Counter,
 	})
 }
 
-// maxCounted is the number of paths that one listing of revisions reads in order to count them.
-const maxCounted = 200_000
+// maxCounted is the number of paths that one listing of revisions reads in order to count them. It is enough for
+// both ends of a full commit of moves.
+const maxCounted = 2 * command.MaxChanges
 
 var errOverBudget = errors.New("too many paths to count")
 

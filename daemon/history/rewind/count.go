@@ -9,22 +9,35 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// tallyRollback counts the edits that take paths from head back to target.
-func tallyRollback(v *meta.FolderView, edits editList, target, head id.Revision) (api.Tally, error) {
-	var counter revisions.Counter
-	err := edits(func(x folder.Edit) error {
-		now, _, err := v.At(x.Path, head)
+// countRollback counts the edits that take paths from head back to target.
+func countRollback(v *meta.FolderView, edits editList, target, head id.Revision) (*revisions.Counter, error) {
+	paths, err := v.Paths()
+	if err != nil {
+		return nil, err
+	}
+	defer paths.Close() // At has reported any error.
+	counter := new(revisions.Counter)
+	return counter, edits(func(x folder.Edit) error {
+		now, _, err := paths.At(x.Path, head)
 		if err != nil {
 			return err
 		}
-		then, _, err := v.At(x.Path, target)
+		then, _, err := paths.At(x.Path, target)
 		if err != nil {
 			return err
 		}
-		counter.Add(meta.Version{ID: now.ID, Entry: x.Old}, meta.Version{ID: then.ID, Entry: x.New})
+		counter.Add(meta.Version{ID: now.ID, Path: x.Path, Entry: x.Old}, meta.Version{ID: then.ID, Path: x.Path, Entry: x.New})
 		return nil
 	})
-	return counter.Tally(), err
+}
+
+// tallyRollback adds up countRollback.
+func tallyRollback(v *meta.FolderView, edits editList, target, head id.Revision) (api.Tally, error) {
+	counter, err := countRollback(v, edits, target, head)
+	if err != nil {
+		return api.Tally{}, err
+	}
+	return counter.Tally(), nil
 }
 
 // tally counts what the plan changes.

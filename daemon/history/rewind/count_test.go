@@ -1,7 +1,9 @@
 package rewind
 
 import (
+	"fmt"
 	"maps"
+	"slices"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -51,4 +53,25 @@ func TestOneChangeHasOneCount(t *testing.T) {
 		return nil
 	})
 	must(err)
+}
+
+func TestRollbackListsWhatItCounts(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	fx.Commit("put d/a 1", "put edited 2", "put first 3", "put replaced 4")
+	fx.Commit("mv d e", "put edited 5", "put new 6", "del replaced")
+	fx.Commit("mv first replaced")
+	var got []string
+	request := api.RollbackRequest{Target: docs(""), Rev: number(1), DryRun: true}
+	_, err := fx.Rollback(t.Context(), request, func(c api.RollbackChange) error {
+		got = append(got, fmt.Sprintf("%s %s %s<%s", c.Action, c.Kind, c.Path, c.From))
+		return nil
+	})
+	want := []string{
+		"rename directory d<e", "rename file d/a<e/a", "modify file edited<", "rename file first<replaced",
+		"delete file new<", "create file replaced<",
+	}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v, want %q", got, err, want)
+	}
 }

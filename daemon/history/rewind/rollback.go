@@ -122,19 +122,17 @@ func (s *Service) rollback(
 	if err := s.checker.CheckRestorable(ctx, v, f, source, target.Revision, head.Revision); err != nil {
 		return res, err
 	}
-	if r.DryRun || s.delegate != nil {
-		if res.Tally, err = tallyRollback(folderView, changes, target.Revision, head.Revision); err != nil {
-			return res, err
-		}
-	}
 	if r.DryRun {
-		err := previewRollback(ctx, changes, &res, emit)
+		err := previewRollback(ctx, folderView, changes, target.Revision, head.Revision, &res, emit)
 		return res, err
 	}
 	if err := suspendShares(s.delegate != nil); err != nil {
 		return res, err
 	}
 	if s.delegate != nil {
+		if res.Tally, err = tallyRollback(folderView, changes, target.Revision, head.Revision); err != nil {
+			return res, err
+		}
 		res.Revision, res.Changes, err = s.delegate.saveEdits(ctx, folderView, target.Revision, changes)
 		res.OnDisk = true // A share sees history itself.
 		return res, err
@@ -317,27 +315,37 @@ func (s *Service) submitRollback(
 	return commit, err
 }
 
-// previewRollback emits and counts the changes that a rollback would make.
+// previewRollback counts the changes that a rollback would make. It emits what it has counted, so that a move is one item.
 func previewRollback(
-	ctx context.Context, changes editList, res *api.RollbackResult, emit func(api.RollbackChange) error,
+	ctx context.Context, v *meta.FolderView, changes editList, target, head id.Revision,
+	res *api.RollbackResult, emit func(api.RollbackChange) error,
 ) error {
 	res.Counts = map[string]uint64{"create": 0, "modify": 0, "attributes": 0, "delete": 0}
-	return changes(func(x folder.Edit) error {
-		path, prev, cur := x.Path, x.Old, x.New
-		res.Changes++
-		warnIfRulesChange(&res.Warning, path, prev, cur)
-		c := api.RollbackChange{Action: revisions.Action(prev, cur, ""), Kind: cur.Kind.String(), Size: cur.Size}
-		if cur.Kind == entry.Absent {
-			c.Kind = prev.Kind.String()
-			c.Size = prev.Size
-		}
-		res.Counts[c.Action]++
-		c.Path, c.PathB64 = api.EncodePath(string(path))
-		if err := ctx.Err(); err != nil {
+	noted := func(fn func(folder.Edit) error) error {
+		return changes(func(x folder.Edit) error {
+			res.Changes++
+			res.Counts[revisions.Action(x.Old, x.New, "")]++
+			warnIfRulesChange(&res.Warning, x.Path, x.Old, x.New)
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			return fn(x)
+		})
+	}
+	counter, err := countRollback(v, noted, target, head)
+	if err != nil {
+		return err
+	}
+	res.Tally = counter.Tally()
+	for x := range counter.Entries() {
+		c := api.RollbackChange{Action: x.Action, Kind: x.Kind.String(), Size: x.Size}
+		c.Path, c.PathB64 = api.EncodePath(string(x.Path))
+		c.From, c.FromB64 = api.EncodePath(string(x.From))
+		if err := emit(c); err != nil {
 			return err
 		}
-		return emit(c)
-	})
+	}
+	return nil
 }
 
 // rollbackEdits lists the changes that give p the state that source had at target.

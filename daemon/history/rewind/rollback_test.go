@@ -38,9 +38,15 @@ func TestRollbackMatchesDryRun(t *testing.T) {
 		for target := uint64(1); target <= 6; target++ {
 			fx := newFixture(t)
 			fx.CommitSample()
-			var listed []string
+			var listed, movedFrom []string
 			res, err := fx.Rollback(context.Background(), api.RollbackRequest{Target: docs(string(path)), Rev: number(target), DryRun: true},
-				func(c api.RollbackChange) error { listed = append(listed, c.Path); return nil })
+				func(c api.RollbackChange) error {
+					listed = append(listed, c.Path)
+					if c.From != "" {
+						movedFrom = append(movedFrom, c.From)
+					}
+					return nil
+				})
 			if renamedLater := path == "e" && target < 3; renamedLater != (err != nil) || err != nil && !strings.Contains(api.ErrorText(err), "was named d ") {
 				t.Fatalf("rollback %q to %d: %v", path, target, err)
 			} else if renamedLater {
@@ -49,6 +55,9 @@ func TestRollbackMatchesDryRun(t *testing.T) {
 			if !slices.IsSorted(listed) {
 				t.Errorf("not in path order: %q", listed)
 			}
+			listed = append(listed, movedFrom...) // A move changes two paths.
+			slices.Sort(listed)
+			listed = slices.Compact(listed)
 			v := fx.Machine.View()
 			c, _, err := v.In(fx.Folder).Commit(id.Revision(target))
 			v.Close()

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -57,8 +58,13 @@ func TestRollbackOfManyFiles(t *testing.T) {
 		Revision uint64               `json:"revision"`
 		List     []api.RollbackChange `json:"list"`
 	}](t, lockstep(t, ctx, b, 0, "rollback", fmt.Sprintf("%s@%d", folderName, firstRev), "--dry-run", "--json").Stdout)
-	if dry.Revision != 0 || len(dry.List) < files || uint64(len(dry.List)) != dry.Changes {
-		t.Errorf("dry run: revision %d, %d changes, %d listed", dry.Revision, dry.Changes, len(dry.List))
+	listed := map[string]bool{} // A move changes two paths.
+	for _, change := range dry.List {
+		listed[change.Path] = true
+		listed[cmp.Or(change.From, change.Path)] = true
+	}
+	if dry.Revision != 0 || len(listed) < files || uint64(len(listed)) != dry.Changes {
+		t.Errorf("dry run: revision %d, %d changes, %d listed", dry.Revision, dry.Changes, len(listed))
 	}
 	if d := harness.Diff(second, snapshot(t, b)); len(d) > 0 {
 		t.Fatalf("the dry run changed the disk: %s", harness.Summary(d))

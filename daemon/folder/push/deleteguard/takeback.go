@@ -17,8 +17,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-// TakeBackMessage is the message of the commits that bring back what an accident had deleted.
-const TakeBackMessage = "bring back files that were deleted by accident"
+// TakeBackMessage is the message of the commits that bring back what an accident had deleted. It says "part" because
+// the deletions that were held never reach history, so the log has fewer files than the user got back.
+const TakeBackMessage = "bring back the part of an accidental deletion that had already synced"
 
 // TakeBack brings back deleted entries. It is an ordinary save, so it needs no quorum, and the conflict rules
 // keep it from replacing anything that it has not seen.

@@ -82,17 +82,16 @@ async function plan(operation, requestFor, paths, signal) {
 }
 
 /** @param {Awaited<ReturnType<typeof plan>>} plan */
-function describe({ steps, result, items, problems }) {
+function describe({ steps, items, problems }) {
   const shown = firstShown(items, MAX_SHOWN);
-  const skipped = items.filter((item) => !isChange(item));
-  const hidden = result.changes + skipped.length - shown.length;
+  const hasMore = items.length > shown.length || steps.some((step) => step.isCutShort);
   return html`${steps.length > 0 && html`<p>This changes the files ${everywhere()}. You can undo each item in History.</p>`}
     <${Warning} text=${steps.find((step) => step.warning)?.warning} />
     ${
       shown.length > 0 &&
       html`<ul class="changes scroll" tabindex="0" aria-label="Changes">
         ${shown.map(plannedChange)}
-        ${hidden > 0 && html`<li class="muted">Only the first ${number(shown.length)} are shown.</li>`}
+        ${hasMore && html`<li class="muted">Only the first ${number(shown.length)} are shown.</li>`}
       </ul>`
     }
     ${problems.length > 0 && html`<${Notice}>${count(problems.length, "item")} will be left alone. ${problems.slice(0, 3).join("; ")}<//>`}`;

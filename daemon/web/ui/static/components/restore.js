@@ -19,8 +19,18 @@ const plannedActions = {
   delete: "Delete",
 };
 
+/** @param {Api.RollbackChange} change */
+const plannedRow = (change) =>
+  html`<li>
+    <${ActionBadge} action=${change.action} names=${plannedActions} />
+    <span>
+      ${change.from && html`<span class="muted">${display(pathOf(change, "from"))} → </span>`}
+      ${display(pathOf(change))}
+    </span>
+  </li>`;
+
 /** @param {Api.ChangesWithRollbackResult} props */
-function Preview({ result, items }) {
+function Preview({ result, items, more }) {
   const shown = items.slice(0, 200);
   return html`<div class="inline">
       ${Object.entries(result.tally.actions ?? {}).map(
@@ -29,8 +39,8 @@ function Preview({ result, items }) {
       )}
     </div>
     <ul class="changes scroll" tabindex="0" aria-label="Changes">
-      ${shown.map((change) => html`<li><${ActionBadge} action=${change.action} names=${plannedActions} /><span>${display(pathOf(change))}</span></li>`)}
-      ${result.changes > shown.length && html`<li class="muted">Only the first ${number(shown.length)} are shown.</li>`}
+      ${shown.map(plannedRow)}
+      ${(more || items.length > shown.length) && html`<li class="muted">Only the first ${number(shown.length)} are shown.</li>`}
     </ul>`;
 }
 
@@ -63,11 +73,11 @@ export function suspensionNote({ suspended_shares }) {
 }
 
 /**
- * report announces a result and offers to undo it.
+ * reportRestored announces a result and offers to undo it.
  * @param {string} text @param {string} folder @param {string} path
- * @param {Api.RollbackResult | Api.UndeleteResult} result
+ * @param {Api.RollbackResult | Api.UndeleteResult | Api.UndoResult} result
  */
-function report(text, folder, path, result) {
+export function reportRestored(text, folder, path, result) {
   const undo = () => takeBack(folder, path, result);
   const caveats = [
     result.notice,
@@ -97,7 +107,12 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
       // The preview has explained what a guest leaves alone, which is too long for a toast.
       const explained = result.skipped && result.notice === preview.data?.result.notice;
       if (explained) result.notice = `${count(result.skipped ?? 0, "item")} left alone`;
-      report(`${path ? "Restored" : "Rolled back"} ${name} to ${revisionName(result.target)}`, folder, path, result);
+      reportRestored(
+        `${path ? "Restored" : "Rolled back"} ${name} to ${revisionName(result.target)}`,
+        folder,
+        path,
+        result,
+      );
     } catch (error) {
       preview.reload();
       throw error;
@@ -134,7 +149,7 @@ export async function recover(folder, path) {
   if (result.changes === 0 && result.occupied > 0)
     throw new Error("another file is in its place; rename that file first");
   if (result.changes === 0 && result.skipped) throw new Error(result.notice);
-  report(`Recovered ${display(baseName(path))}`, folder, path, result);
+  reportRestored(`Recovered ${display(baseName(path))}`, folder, path, result);
 }
 
 /**
@@ -146,5 +161,5 @@ export async function recoverSince(folder, since) {
   if (result.changes === 0 && result.occupied > 0)
     throw new Error("other files are in their places; rename those first");
   if (result.changes === 0 && result.skipped) throw new Error(result.notice);
-  report(areBack(result.tally.files), folder, "", result);
+  reportRestored(areBack(result.tally.files), folder, "", result);
 }

@@ -21,7 +21,7 @@ const actions = {
   skip: "Leave",
 };
 /** @type {Record<string, string>} */
-const skipReasons = {
+export const skipReasons = {
   changed: "it has changed since",
   occupied: "something else is in its old place",
   not_empty: "it still has files in it",

@@ -7,7 +7,7 @@ import { makeLink, mayBeText } from "../components/fileactions.js";
 import { Breadcrumbs, loadLog } from "../components/history.js";
 import { Preview } from "../components/preview.js";
 import { RollbackDialog } from "../components/restore.js";
-import { UndoDialog } from "../components/undo.js";
+import { RestoreSetAsideDialog } from "../components/setaside.js";
 import { call, download } from "../lib/api.js";
 import { bytes, byWhom, dateTime, revisionTitle } from "../lib/format.js";
 import { useLoad, usePages } from "../lib/hooks.js";
@@ -105,7 +105,7 @@ function Version({ access, version, previous, latest, mode, setMode }) {
   /** @param {Api.LogVersion} v */
   const restore = (v) => () =>
     isSetAside(v)
-      ? openDialog(UndoDialog, { folder, path: pathOf(v), rev: v.revision, name: "setting this version aside" })
+      ? openDialog(RestoreSetAsideDialog, { folder, path: pathOf(v), rev: v.revision })
       : openDialog(RollbackDialog, { folder, path: pathOf(v), currentPath, to: v.revision });
   if (version.to) {
     const to = pathOf(version, "to");
