@@ -136,14 +136,14 @@ func (r *rules) noteHeldName(p id.Path, inode uint64) {
 }
 
 // Approve ends the holds of paths, which the user wants to send. If those are the last that wait for a decision,
-// the former rules end too.
+// the former rules end too, unless they match a file that is kept private.
 func (w *Watcher) Approve(paths []id.Path, areLast bool) {
 	r := &w.rules
 	r.mu.Lock()
 	r.forgetHeld(paths)
 	r.set.Approve(paths)
 	if areLast {
-		r.set.DropFormer()
+		r.set.DropFormer(r.held.sorted())
 	}
 	r.mu.Unlock()
 	w.RecheckTree("")
@@ -160,7 +160,7 @@ func (w *Watcher) release(paths []id.Path) {
 	r.set.Release(paths)
 	endsFormer := len(r.held) == 0 && len(r.set.Former()) > 0
 	if endsFormer {
-		r.set.DropFormer()
+		r.set.DropFormer(nil)
 	}
 	r.mu.Unlock()
 	if endsFormer {
@@ -246,7 +246,31 @@ func (w *Watcher) followHeld(f vfs.FS, dir id.Path) {
 			moved[p] = inode
 		}
 	}
-	w.Hold(Held{paths: moved})
+	if len(moved) > 0 {
+		w.Hold(Held{paths: moved, former: map[id.Path]*ignore.Rules{dir: w.formerLeftBehind(f, dir, inode)}})
+	}
+}
+
+// formerLeftBehind returns rules that stand in for the former ones that dir, which has the given inode number, has
+// lost by being renamed. It returns nil if there are none.
+func (w *Watcher) formerLeftBehind(f vfs.FS, dir id.Path, inode uint64) (lost *ignore.Rules) {
+	scope := w.rules.scope(dir)
+	for old, dirInode := range w.Held().paths {
+		if dirInode != inode {
+			continue
+		}
+		p := dir.Join(old.Base())
+		st, err := f.Lstat(p)
+		isDir := st.Kind == vfs.Dir
+		if err != nil || scope.Match(p, isDir).Ignored() {
+			continue
+		}
+		oldScope := w.rules.scope(old.Dir())
+		if m := oldScope.Match(old, isDir); m.Ignored() {
+			lost = m.ByName(old, isDir).Before(lost)
+		}
+	}
+	return lost
 }
 
 // inodeAt returns the inode number of p, or 0 if that is unknown.

@@ -83,8 +83,31 @@ func (r *Rules) Before(older *Rules) *Rules {
 // Former returns the rules that KeepFormer has kept, by directory. The caller must not modify the map.
 func (s *Set) Former() map[id.Path]*Rules { return s.holds.former }
 
-// DropFormer undoes KeepFormer.
-func (s *Set) DropFormer() { s.holds.former = nil }
+// DropFormer undoes KeepFormer, except for the rules behind those of the held paths that LocalFile ignores. The user
+// has kept those private, and will want to be asked about the next of their kind.
+func (s *Set) DropFormer(held []id.Path) {
+	isNeeded := map[*Rule]bool{}
+	for _, p := range held {
+		scope := s.In(p.Dir())
+		for _, isDir := range []bool{false, true} {
+			if m := scope.Match(p, isDir); m.Local && !m.Rule.Held() {
+				isNeeded[scope.matchHeld(p, len(p)-len(p.Base()), isDir).former] = true
+			}
+		}
+	}
+	former := map[id.Path]*Rules{}
+	for dir, rules := range s.holds.former {
+		kept := &Rules{weight: rules.weight}
+		for i, rule := range rules.rules {
+			isException := rule.negated && former[dir] != nil
+			if isNeeded[&rules.rules[i]] || isException {
+				kept.add(rule)
+				former[dir] = kept
+			}
+		}
+	}
+	s.holds.former = former
+}
 
 // ShareHeld gives s the holds of another set.
 func (s *Set) ShareHeld(other *Set) { s.holds = other.holds }
