@@ -43,9 +43,12 @@ func (w *Watcher) Exposed(f vfs.FS, c Change) (Held, error) {
 	if x.before.Empty() && x.after.Empty() { // Rule files inside a directory move with it.
 		return x.found, nil
 	}
-	for dir, rules := range x.before.Former() {
-		if dir.Within(c.From) {
-			x.found.former[dir.Rebase(c.From, c.To)] = rules
+	for dir, files := range x.before.Former() {
+		if !dir.Within(c.From) {
+			continue
+		}
+		for _, rules := range files {
+			x.found.former.Add(dir.Rebase(c.From, c.To), rules)
 		}
 	}
 	before, after := x.before.In(c.From.Dir()), x.after.In(c.To.Dir())
@@ -162,10 +165,9 @@ func (x exposure) visit(before, after *ignore.Scope, p, moved id.Path) error {
 func (x exposure) keepRules(lost ignore.Match, p, moved id.Path, isDir bool) {
 	switch {
 	case p == moved && lost.IgnoredEverywhere() && !lost.Rule.BuiltIn():
-		x.found.former[lost.Dir] = x.before.Get(lost.Dir)
+		x.found.former.Add(lost.Dir, x.before.Get(lost.Dir))
 	case p != moved && p != x.From: // The rule still exists, but names the directory's old place.
-		dir := moved.Dir()
-		x.found.former[dir] = lost.ByName(p, isDir).Before(x.found.former[dir])
+		x.found.former.Add(moved.Dir(), lost.ByName(p, isDir))
 	}
 }
 

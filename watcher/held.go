@@ -18,8 +18,8 @@ import (
 // made on this node.
 type Held struct {
 	paths heldPaths
-	// former has the rules that were taken away, by directory. They hold new files for as long as a path is held.
-	former map[id.Path]*ignore.Rules
+	// former holds new files too. Only the user ends it; see Watcher.Approve.
+	former ignore.Former
 }
 
 // heldPaths maps each held path to the inode number of its directory, or to 0 if there is none. That number lets
@@ -35,17 +35,15 @@ const (
 	formerLine   = formerPrefix + "%q %q\n" // the directory and the text of the rules
 )
 
-func newHeld() Held { return Held{paths: heldPaths{}, former: map[id.Path]*ignore.Rules{}} }
+func newHeld() Held { return Held{paths: heldPaths{}, former: ignore.Former{}} }
 
-// IsEmpty reports whether no path is held.
-func (h Held) IsEmpty() bool { return len(h.paths) == 0 }
+// IsEmpty reports whether nothing is held.
+func (h Held) IsEmpty() bool { return len(h.paths) == 0 && len(h.former) == 0 }
 
 // AddTo makes set ignore what is held.
 func (h Held) AddTo(set *ignore.Set) {
 	set.Hold(h.paths.sorted())
-	for dir, rules := range h.former {
-		set.KeepFormer(dir, rules)
-	}
+	set.KeepFormer(h.former)
 }
 
 // Encode returns the content of ignore.HeldFile.
@@ -55,7 +53,9 @@ func (h Held) Encode() []byte {
 		data = fmt.Appendf(data, heldLine, h.paths[p], string(p))
 	}
 	for _, dir := range slices.Sorted(maps.Keys(h.former)) {
-		data = fmt.Appendf(data, formerLine, string(dir), h.former[dir].Text())
+		for _, rules := range h.former[dir] {
+			data = fmt.Appendf(data, formerLine, string(dir), rules.Text())
+		}
 	}
 	return data
 }
@@ -87,7 +87,7 @@ func (h Held) addLine(line string) error {
 	var p, text string
 	if strings.HasPrefix(line, formerPrefix) {
 		_, err := fmt.Sscanf(line, formerLine, &p, &text)
-		h.former[id.Path(p)] = ignore.Parse([]byte(text))
+		h.former.Add(id.Path(p), ignore.Parse([]byte(text)))
 		return err
 	}
 	var inode uint64
@@ -149,23 +149,16 @@ func (w *Watcher) Approve(paths []id.Path, areLast bool) {
 	w.RecheckTree("")
 }
 
-// release ends the holds of paths that no longer need one. The former rules end with the last hold.
+// release ends the holds of paths that no longer need one.
 func (w *Watcher) release(paths []id.Path) {
 	if len(paths) == 0 {
 		return
 	}
 	r := &w.rules
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.forgetHeld(paths)
 	r.set.Release(paths)
-	endsFormer := len(r.held) == 0 && len(r.set.Former()) > 0
-	if endsFormer {
-		r.set.DropFormer(nil)
-	}
-	r.mu.Unlock()
-	if endsFormer {
-		w.RecheckTree("")
-	}
 }
 
 // forgetHeld removes paths from held and heldNames. The caller must hold mu.
@@ -179,14 +172,14 @@ func (r *rules) forgetHeld(paths []id.Path) {
 	}
 }
 
-// IsHolding reports whether any path is held.
+// IsHolding reports whether there is a held path or a former rule.
 func (w *Watcher) IsHolding() bool {
 	if !w.rules.active.Load() {
 		return false
 	}
 	w.rules.mu.RLock()
 	defer w.rules.mu.RUnlock()
-	return len(w.rules.held) > 0
+	return len(w.rules.held) > 0 || len(w.rules.set.Former()) > 0
 }
 
 func (w *Watcher) isHeld(p id.Path) bool {
@@ -247,13 +240,14 @@ func (w *Watcher) followHeld(f vfs.FS, dir id.Path) {
 		}
 	}
 	if len(moved) > 0 {
-		w.Hold(Held{paths: moved, former: map[id.Path]*ignore.Rules{dir: w.formerLeftBehind(f, dir, inode)}})
+		w.Hold(Held{paths: moved, former: w.formerLeftBehind(f, dir, inode)})
 	}
 }
 
 // formerLeftBehind returns rules that stand in for the former ones that dir, which has the given inode number, has
-// lost by being renamed. It returns nil if there are none.
-func (w *Watcher) formerLeftBehind(f vfs.FS, dir id.Path, inode uint64) (lost *ignore.Rules) {
+// lost by being renamed.
+func (w *Watcher) formerLeftBehind(f vfs.FS, dir id.Path, inode uint64) ignore.Former {
+	lost := ignore.Former{}
 	scope := w.rules.scope(dir)
 	for old, dirInode := range w.Held().paths {
 		if dirInode != inode {
@@ -267,7 +261,7 @@ func (w *Watcher) formerLeftBehind(f vfs.FS, dir id.Path, inode uint64) (lost *i
 		}
 		oldScope := w.rules.scope(old.Dir())
 		if m := oldScope.Match(old, isDir); m.Ignored() {
-			lost = m.ByName(old, isDir).Before(lost)
+			lost.Add(dir, m.ByName(old, isDir))
 		}
 	}
 	return lost

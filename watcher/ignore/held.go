@@ -3,7 +3,7 @@ package ignore
 import (
 	"maps"
 	"path"
-	"strings"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -25,9 +25,23 @@ func (r *Rule) Held() bool { return r == heldRule }
 // scopes and other sets go on using the old ones.
 type holds struct {
 	// names is true for a held entry, and false for one that the user has approved. It is keyed by directory.
-	names map[id.Path]map[string]bool
-	// former has the rules that were taken away, by directory.
-	former map[id.Path]*Rules
+	names  map[id.Path]map[string]bool
+	former Former
+}
+
+// Former has the rule files that were taken away, by directory. Each applies by itself, so an exception in one
+// cannot weaken another.
+type Former map[id.Path][]*Rules
+
+// Add adds r, which may be nil, unless dir has the same rules already.
+func (f Former) Add(dir id.Path, r *Rules) {
+	if r != nil && !slices.ContainsFunc(f[dir], r.equals) {
+		f[dir] = append(slices.Clip(f[dir]), r) // A clone of f shares the slice.
+	}
+}
+
+func (r *Rules) equals(other *Rules) bool {
+	return r == other || slices.EqualFunc(r.rules, other.rules, func(a, b Rule) bool { return a.Text == b.Text })
 }
 
 // Hold makes the set ignore paths even if no rule does. It is for paths whose rule has been taken away without the
@@ -46,42 +60,29 @@ func (s *Set) Approve(paths []id.Path) {
 	s.changeNames(paths, func(names map[string]bool, name string) { names[name] = false })
 }
 
-// KeepFormer makes the set hold whatever r, as the rule file of dir, would ignore. A path hold alone would not cover
+// KeepFormer makes the set hold whatever the given rule files would ignore. A path hold alone would not cover
 // a copy of the held file, or the next file of its kind.
-func (s *Set) KeepFormer(dir id.Path, r *Rules) {
-	older := s.holds.former[dir]
-	combined := r.Before(older)
-	if combined == older {
+func (s *Set) KeepFormer(more Former) {
+	if len(more) == 0 {
 		return
 	}
-	weight := r.weight
-	for _, kept := range s.holds.former {
-		weight += kept.weight
+	former := Former{}
+	weight := 0
+	for _, source := range []Former{s.holds.former, more} {
+		for dir, files := range source {
+			for _, rules := range files {
+				if weight+rules.weight <= maxFormerWeight {
+					former.Add(dir, rules)
+					weight += rules.weight
+				}
+			}
+		}
 	}
-	if weight > maxFormerWeight {
-		return
-	}
-	former := map[id.Path]*Rules{}
-	maps.Copy(former, s.holds.former)
-	former[dir] = combined
 	s.holds.former = former
 }
 
-// Before returns r followed by older, so that no exception in r weakens older. It returns older itself if that
-// already contains r. Either may be nil.
-func (r *Rules) Before(older *Rules) *Rules {
-	if older == nil {
-		return r
-	}
-	text, olderText := string(r.Text()), string(older.Text())
-	if strings.Contains("\n"+olderText, "\n"+text) {
-		return older
-	}
-	return Parse([]byte(text + olderText))
-}
-
-// Former returns the rules that KeepFormer has kept, by directory. The caller must not modify the map.
-func (s *Set) Former() map[id.Path]*Rules { return s.holds.former }
+// Former returns the rules that KeepFormer has kept. The caller must not modify them.
+func (s *Set) Former() Former { return s.holds.former }
 
 // DropFormer undoes KeepFormer, except for the rules behind those of the held paths that LocalFile ignores. The user
 // has kept those private, and will want to be asked about the next of their kind.
@@ -95,18 +96,28 @@ func (s *Set) DropFormer(held []id.Path) {
 			}
 		}
 	}
-	former := map[id.Path]*Rules{}
-	for dir, rules := range s.holds.former {
-		kept := &Rules{weight: rules.weight}
-		for i, rule := range rules.rules {
-			isException := rule.negated && former[dir] != nil
-			if isNeeded[&rules.rules[i]] || isException {
-				kept.add(rule)
-				former[dir] = kept
-			}
+	former := Former{}
+	for dir, files := range s.holds.former {
+		for _, rules := range files {
+			former.Add(dir, rules.narrowed(isNeeded))
 		}
 	}
 	s.holds.former = former
+}
+
+// narrowed returns the needed rules and the exceptions that follow them, or nil if none is needed.
+func (r *Rules) narrowed(isNeeded map[*Rule]bool) *Rules {
+	kept := &Rules{weight: r.weight}
+	for i, rule := range r.rules {
+		isException := rule.negated && kept.Len() > 0
+		if isNeeded[&r.rules[i]] || isException {
+			kept.add(rule)
+		}
+	}
+	if kept.Len() == 0 {
+		return nil
+	}
+	return kept
 }
 
 // ShareHeld gives s the holds of another set.

@@ -57,7 +57,8 @@ func (s *Set) Get(dir id.Path) *Rules { return s.files[dir] }
 
 // Empty reports whether the set has no rule files, no holds and no Only.
 func (s *Set) Empty() bool {
-	return len(s.files) == 0 && len(s.holds.names) == 0 && s.local == nil && s.only == nil
+	holdsNothing := len(s.holds.names) == 0 && len(s.holds.former) == 0
+	return len(s.files) == 0 && holdsNothing && s.local == nil && s.only == nil
 }
 
 // Each calls f with every directory that has a rule file, in no order.
@@ -140,7 +141,7 @@ func (s *Set) In(dir id.Path) Scope {
 	for at := 0; ; {
 		sc.dir = dir[:at]
 		sc.held = s.holds.names[sc.dir]
-		if r := s.holds.former[sc.dir]; r != nil {
+		for _, r := range s.holds.former[sc.dir] {
 			sc.former = append(sc.former, ruleFile{sc.dir, r})
 		}
 		if r := s.files[sc.dir]; r != nil {

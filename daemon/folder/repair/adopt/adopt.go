@@ -148,6 +148,8 @@ type item struct {
 	differs bool
 	// ignored is true if an ignore file matches it. It is then adopted or left alone, but never stored.
 	ignored bool
+	// lacksRules is true if the head has an ignore file for this directory or one above, and the disk has not.
+	lacksRules bool
 	// archived is set by Archive.
 	archived entry.ID
 }
@@ -238,6 +240,7 @@ func (a *Adopter) walk(ctx context.Context, g *errgroup.Group, dir *item) error 
 	a.rules.Put(dir.path, watcher.ReadRules(a.fs, dir.path))
 	defer a.rules.Put(dir.path, nil)
 	rules := a.rules.In(dir.path)
+	dir.lacksRules = dir.lacksRules || a.lacksRuleFile(dir)
 	for _, name := range names {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -265,6 +268,27 @@ func (a *Adopter) walk(ctx context.Context, g *errgroup.Group, dir *item) error 
 	return nil
 }
 
+// lacksRuleFile reports whether the head has an ignore file in dir that differs from what is on disk.
+func (a *Adopter) lacksRuleFile(dir *item) bool {
+	if !dir.adopted {
+		return false
+	}
+	a.mu.Lock()
+	e, exists := a.remote.Child(entry.Location{Parent: dir.row.ID, Name: ignore.Name})
+	head := a.remote.Head(e)
+	a.mu.Unlock()
+	if !exists {
+		return false
+	}
+	file, err := a.fs.Open(dir.path.Join(ignore.Name))
+	if err != nil {
+		return true
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, ignore.MaxBytes))
+	return err != nil || id.Sum(text) != head.Hash
+}
+
 // examine returns nil if a name is to be skipped.
 func (a *Adopter) examine(dir *item, name string) *item {
 	p := dir.path.Join(name)
@@ -285,7 +309,7 @@ func (a *Adopter) examine(dir *item, name string) *item {
 		return nil
 	}
 	l := entry.Location{Parent: dir.row.ID, Name: name}
-	it := &item{path: p, parent: dir, row: local.Row{Stat: st, Entry: entry.Entry{Kind: kind, Location: l, Attributes: reconcile.AttributesOf(st)}}}
+	it := &item{path: p, parent: dir, lacksRules: dir.lacksRules, row: local.Row{Stat: st, Entry: entry.Entry{Kind: kind, Location: l, Attributes: reconcile.AttributesOf(st)}}}
 	if !dir.adopted {
 		return it
 	}
@@ -442,7 +466,9 @@ func (a *Adopter) classifyUnmatched(it *item) (class *Paths, err error) {
 	if !it.differs {
 		return &a.report.OnlyHere, nil
 	}
-	if it.ignored {
+	// The head's rules may ignore a path that is new to it, so that path is left to the watcher, which waits for them.
+	mayBeIgnored := it.lacksRules && it.head.Kind != it.row.Kind
+	if it.ignored || mayBeIgnored {
 		return &a.report.Different, nil
 	}
 	if it.base, err = a.findBase(it); err != nil {
