@@ -34,6 +34,12 @@ type joinFixture struct {
 func newJoinFixture(t *testing.T) *joinFixture {
 	t.Helper()
 	base, h := newHome(t)
+	return startJoinFixture(t, base, h)
+}
+
+// startJoinFixture is like newJoinFixture, for a result of newHome.
+func startJoinFixture(t *testing.T, base, h string) *joinFixture {
+	t.Helper()
 	ctx := testContext(t)
 	t.Cleanup(startNode(t, ctx, h))
 	r := &joinFixture{t: t, ctx: ctx, c: api.NewClient(h), home: h, base: base, original: mkdir(t, base, "was"), joining: mkdir(t, base, "back")}
