@@ -53,8 +53,9 @@ see "lockstep machine join --help".
 
 ` + tokenHelp + `
 
-If there is no --name and the cluster has no folder named like PATH, you are
-asked which folder it is. Without a terminal, --join lists the choices instead.
+Without --name, a directory that was synced before returns to its folder.
+Otherwise, if the cluster has no folder named like PATH, you are asked which
+folder it is. Without a terminal, --join lists the choices instead.
 
 A missing PATH is created if its parent exists or it is under $HOME. On a
 terminal, you are asked first, unless it is named like the existing folder that
@@ -353,6 +354,7 @@ func (u *upCommand) ready(ctx context.Context) error {
 	if err := rep.printNode(); err != nil {
 		return err
 	}
+	u.adviseOnFormerMachine(st)
 	if st.Cluster.Halted && !u.state.running && !u.addsFolder(st) {
 		// The node must keep running in order to rejoin or to be recovered.
 		fmt.Fprintf(u.app.out.Stderr, "warning: %s\n", output.Printable(st.Cluster.Notice))

@@ -17,27 +17,42 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
-// chooseFolder returns the name for the request r, which may stay empty. If the directory's own
-// name would create a folder beside those that this machine has yet to sync, it asks. If nobody
-// can answer, that is an error when joining.
+// chooseFolder returns the name for the request r, which may stay empty. A directory that a folder has marked can
+// only be that folder. Otherwise, if the directory's own name would create a folder beside those that this machine
+// has yet to sync, it asks. If nobody can answer, that is an error when joining.
 func (u *upCommand) chooseFolder(ctx context.Context, r api.FolderAddRequest) (string, error) {
-	joining := u.opts.token != ""
-	canAsk := u.app.prompt.ShouldAsk()
 	if r.Name != "" {
 		return r.Name, nil
 	}
-	if !joining && !canAsk {
+	canAsk := u.app.prompt.ShouldAsk()
+	mayOffer := canAsk || u.opts.token != ""
+	root := realPath(string(r.Path))
+	marker := node.MarkedFolder(root)
+	if !mayOffer && marker == "" {
 		return "", nil
 	}
-	root := realPath(string(r.Path))
-	ownName := spelling.FolderName(spelling.Base(root))
-	offered, err := u.foldersToOffer(ctx, root)
+	isHere := func(f api.Folder) bool { return f.Path == root }
+	isMarked := func(f api.Folder) bool { return marker != "" && f.ID == marker }
+	isNamesake := func(f api.Folder) bool { return spelling.StandsFor(filepath.Base(root), f.Name) }
+	isLikely := isNamesake
+	if marker != "" {
+		isLikely = isMarked
+	}
+	folders, err := u.foldersFor(ctx, root, func(f api.Folder) bool { return isHere(f) || isLikely(f) })
 	if err != nil {
 		return "", u.explainAddError(err)
 	}
+	if i := slices.IndexFunc(folders, isMarked); i >= 0 && !folders[i].Subscribed {
+		return folders[i].Name, nil
+	}
+	if !mayOffer || slices.ContainsFunc(folders, isHere) || slices.ContainsFunc(folders, isNamesake) {
+		return "", nil
+	}
+	offered := slices.DeleteFunc(folders, func(f api.Folder) bool { return f.Subscribed || isPrivate(f) })
 	if len(offered) == 0 {
 		return "", nil
 	}
+	ownName := spelling.FolderName(spelling.Base(root))
 	if canAsk {
 		return askFolder(ctx, u.app.prompt, root, ownName, offered)
 	}
@@ -50,9 +65,9 @@ func (u *upCommand) chooseFolder(ctx context.Context, r api.FolderAddRequest) (s
 	return "", badUsage("up: the cluster has no folder named %s; choose one with --name", ownName)
 }
 
-// foldersToOffer returns the cluster's folders that this machine does not sync, except private ones. It returns
-// none if root already belongs to a folder, or if there is a folder named like it.
-func (u *upCommand) foldersToOffer(ctx context.Context, root string) ([]api.Folder, error) {
+// foldersFor returns the cluster's folders, after catching up unless one matches already. It returns none if there is
+// nothing to choose, because root belongs to a pending folder or can only become one.
+func (u *upCommand) foldersFor(ctx context.Context, root string, matches func(api.Folder) bool) ([]api.Folder, error) {
 	pending, err := node.PendingFolders(u.state.home)
 	if err != nil {
 		return nil, err
@@ -62,10 +77,9 @@ func (u *upCommand) foldersToOffer(ctx context.Context, root string) ([]api.Fold
 			return nil, nil
 		}
 	}
-	matches := func(f api.Folder) bool { return f.Path == root || spelling.StandsFor(filepath.Base(root), f.Name) }
 	folders, err := api.OpFolders.Call(ctx, u.svc, api.FoldersRequest{})
 	if err != nil || slices.ContainsFunc(folders, matches) {
-		return nil, err
+		return folders, err
 	}
 	// A machine that has just joined does not know the folders until it has caught up.
 	defer syncProgress(ctx, u.app.out, u.svc, "looking for folders", "")()
@@ -76,11 +90,7 @@ func (u *upCommand) foldersToOffer(ctx context.Context, root string) ([]api.Fold
 	if err != nil {
 		return nil, err
 	}
-	folders, err = api.OpFolders.Call(ctx, u.svc, api.FoldersRequest{})
-	if err != nil || slices.ContainsFunc(folders, matches) {
-		return nil, err
-	}
-	return slices.DeleteFunc(folders, func(f api.Folder) bool { return f.Subscribed || isPrivate(f) }), nil
+	return api.OpFolders.Call(ctx, u.svc, api.FoldersRequest{})
 }
 
 // commandFor returns the command that finishes this run by syncing root as the named folder.

@@ -3,15 +3,23 @@ package manager
 import (
 	"context"
 	"os"
+	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
 
 // This file explains directories that still have a folder's marker, as they do after the loss of a home directory.
+
+// ReadMarker returns the ID of the folder that has marked root.
+func ReadMarker(root string) (string, error) {
+	data, err := atomicfile.ReadSmall(folder.MarkerPath(root))
+	return strings.TrimSpace(string(data)), err
+}
 
 // CheckUnmarked fails if a folder's marker would keep a new cluster in h from syncing dir. Neither has to exist.
 func CheckUnmarked(ctx context.Context, h home.Dir, dir string) error {

@@ -294,14 +294,14 @@ var errMarked = errors.New("is marked as another folder")
 
 // checkMarker returns errMarked if root has the marker of a folder other than f.
 func checkMarker(root string, f id.Folder) error {
-	data, err := atomicfile.ReadSmall(folder.MarkerPath(root))
+	other, err := ReadMarker(root)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("read folder marker: %w", err)
 	}
-	if other := strings.TrimSpace(string(data)); other != f.String() {
+	if other != f.String() {
 		return reason.Errorf(reason.DirectoryMarked(folder.MarkerPath(root)), "%s %w (%s)", root, errMarked, other)
 	}
 	return nil

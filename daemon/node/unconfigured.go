@@ -35,6 +35,15 @@ func CheckUnmarked(ctx context.Context, dir, root string) error {
 	return manager.CheckUnmarked(ctx, home.Dir(dir), root)
 }
 
+// MarkedFolder returns the ID of the folder that has marked root, or "" if root has no readable marker.
+func MarkedFolder(root string) string {
+	folderID, err := manager.ReadMarker(root)
+	if err != nil {
+		return "" // Adding the directory reports a marker that cannot be read.
+	}
+	return folderID
+}
+
 // WasUsed reports whether a daemon has run in the home directory dir. That tells a home whose node has
 // left from one on a disk that is not mounted yet.
 func WasUsed(dir string) bool {
