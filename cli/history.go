@@ -339,6 +339,9 @@ func (p *rollbackPreview) add(c api.RollbackChange) error {
 	if c.From != "" {
 		path = output.Printable(c.From) + " -> " + path
 	}
+	if c.Edited {
+		path += " (edited)"
+	}
 	return p.table.AddTo(p.a.out.Results(), c.Action, c.Kind, sz, path)
 }
 

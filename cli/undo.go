@@ -282,6 +282,9 @@ func writeChanges(w io.Writer, list []api.RollbackChange, limit int) {
 		if c.From != "" {
 			text = output.Printable(c.From) + " -> " + text
 		}
+		if c.Edited {
+			text += " (edited)"
+		}
 		if c.Why != "" {
 			text += " (" + skipReasons[c.Why] + ")"
 		}

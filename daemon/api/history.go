@@ -355,6 +355,8 @@ type RollbackChange struct {
 	// From is the present path of what is renamed to Path.
 	From    string `json:"from,omitempty"`
 	FromB64 string `json:"from_b64,omitempty"`
+	// Edited marks a rename that also changes the content.
+	Edited bool `json:"edited,omitempty"`
 	// Why is set if Action is "skip".
 	Why SkipReason `json:"why,omitempty"`
 }
@@ -369,7 +371,7 @@ type RollbackResult struct {
 	Target   uint64 `json:"target"`
 	Previous uint64 `json:"previous"`
 	Revision uint64 `json:"revision"`
-	// Changes counts the paths that change, including directories and both ends of a move. Tally is for users.
+	// Changes counts the items that a dry run lists, which include directories. A move is one. Tally is for users.
 	Changes uint64 `json:"changes"`
 	Tally   Tally  `json:"tally"`
 	DryRun  bool   `json:"dry_run"`

@@ -5619,6 +5619,9 @@ components:
       properties:
         action:
           type: string
+        edited:
+          type: boolean
+          x-omitempty: true
         from:
           type: string
           x-omitempty: true

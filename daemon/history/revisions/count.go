@@ -15,8 +15,8 @@ import (
 // log all count with it, so they agree. The zero value is ready to use.
 type Counter struct {
 	paths []changedPath
-	// left has the path that an entry leaves, and arrived the entries that come to one.
-	left    map[entry.ID]id.Path
+	// left has the index in paths of the path that an entry leaves, and arrived the entries that come to one.
+	left    map[entry.ID]int
 	arrived map[entry.ID]bool
 }
 
@@ -27,22 +27,24 @@ type changedPath struct {
 }
 
 type pathState struct {
-	id   entry.ID
-	kind entry.Kind
-	size int64
+	id      entry.ID
+	kind    entry.Kind
+	content entry.Content
 }
 
 func (s pathState) exists() bool { return s.kind != entry.Absent }
 
 func (s pathState) isSameEntry(other pathState) bool { return s.id == other.id && s.kind == other.kind }
 
-func stateOf(x meta.Version) pathState { return pathState{x.ID, x.Entry.Kind, x.Entry.Size} }
+func (s pathState) entry() entry.Entry { return entry.Entry{Kind: s.kind, Content: s.content} }
+
+func stateOf(x meta.Version) pathState { return pathState{x.ID, x.Entry.Kind, x.Entry.Content} }
 
 // Add records the states of one path, of which only Path, ID and Entry matter. Moving a directory changes
 // all paths below it.
 func (c *Counter) Add(before, after meta.Version) {
 	if c.left == nil {
-		c.left = map[entry.ID]id.Path{}
+		c.left = map[entry.ID]int{}
 		c.arrived = map[entry.ID]bool{}
 	}
 	p := changedPath{
@@ -54,7 +56,7 @@ func (c *Counter) Add(before, after meta.Version) {
 		return
 	}
 	if p.before.exists() {
-		c.left[before.ID] = before.Path
+		c.left[before.ID] = len(c.paths) - 1
 	}
 	if p.after.exists() {
 		c.arrived[after.ID] = true
@@ -69,6 +71,8 @@ type EntryChange struct {
 	Size   int64
 	// From is the path that the entry leaves for Path, if Action is "rename".
 	Path, From id.Path
+	// Edited marks a rename that also changes the content.
+	Edited bool
 }
 
 // Entries yields each entry that changes, once. A file that takes the place of another is one modification.
@@ -86,9 +90,11 @@ func (c *Counter) Entries() iter.Seq[EntryChange] {
 
 func (c *Counter) entriesAt(p changedPath) (changes []EntryChange) {
 	add := func(s pathState, action string) {
-		x := EntryChange{ID: s.id, Action: action, Kind: s.kind, Size: s.size, Path: p.path}
+		x := EntryChange{ID: s.id, Action: action, Kind: s.kind, Size: s.content.Size, Path: p.path}
 		if action == "rename" {
-			x.From = c.left[s.id]
+			origin := c.paths[c.left[s.id]]
+			x.From = origin.path
+			x.Edited = !origin.before.entry().SameContent(s.entry())
 		}
 		changes = append(changes, x)
 	}

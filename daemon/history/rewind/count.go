@@ -31,13 +31,23 @@ func countRollback(v *meta.FolderView, edits editList, target, head id.Revision)
 	})
 }
 
-// tallyRollback adds up countRollback.
-func tallyRollback(v *meta.FolderView, edits editList, target, head id.Revision) (api.Tally, error) {
+// tallyRollback adds up countRollback in res.
+func tallyRollback(v *meta.FolderView, edits editList, target, head id.Revision, res *api.RollbackResult) error {
 	counter, err := countRollback(v, edits, target, head)
 	if err != nil {
-		return api.Tally{}, err
+		return err
 	}
-	return counter.Tally(), nil
+	setTotals(res, counter)
+	return nil
+}
+
+// setTotals gives res the size of a rollback. A dry run and every way of rolling back use it, so they agree.
+func setTotals(res *api.RollbackResult, counter *revisions.Counter) {
+	res.Tally = counter.Tally()
+	res.Changes = 0
+	for range counter.Entries() {
+		res.Changes++
+	}
 }
 
 // tally counts what the plan changes.

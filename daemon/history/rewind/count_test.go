@@ -75,3 +75,33 @@ func TestRollbackListsWhatItCounts(t *testing.T) {
 		t.Errorf("got %q, %v, want %q", got, err, want)
 	}
 }
+
+func TestPreviewShowsTheEditOfAMovedFile(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	fx.Commit("put edited 1", "put same 2")
+	fx.Commit("mv edited x", "put x 3", "mv same y")
+	var got []string
+	list := func(c api.RollbackChange) error {
+		got = append(got, fmt.Sprintf("%s %s<%s edited=%t", c.Action, c.Path, c.From, c.Edited))
+		return nil
+	}
+	want := []string{"rename edited<x edited=true", "rename same<y edited=false"}
+
+	rollback, err := fx.Rollback(t.Context(), api.RollbackRequest{Target: docs(""), Rev: number(1), DryRun: true}, list)
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("the rollback lists %q, %v, want %q", got, err, want)
+	}
+	if rollback.Changes != 2 || rollback.Counts["rename"] != 2 || rollback.Counts["delete"] != 0 || rollback.Tally.Files != 2 {
+		t.Errorf("the rollback counts %+v, want two renames", rollback)
+	}
+
+	got = nil
+	undo, err := fx.Undo(t.Context(), api.UndoRequest{Target: docs(""), Rev: new(number(2)), DryRun: true}, list)
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("the undo lists %q, %v, want %q", got, err, want)
+	}
+	if undo.Changes != 2 || undo.Counts["rename"] != 2 || undo.Tally.Files != 2 {
+		t.Errorf("the undo counts %+v, want two renames", undo)
+	}
+}

@@ -109,7 +109,7 @@ func (s *Service) rollback(
 			return res, err
 		}
 		changes = includedBy(engine, changes)
-		if res.Tally, err = tallyRollback(folderView, changes, target.Revision, head.Revision); err != nil {
+		if err := tallyRollback(folderView, changes, target.Revision, head.Revision, &res); err != nil {
 			return res, err
 		}
 		err := s.rollBackLocally(ctx, engine, f, changes, &res)
@@ -130,10 +130,10 @@ func (s *Service) rollback(
 		return res, err
 	}
 	if s.delegate != nil {
-		if res.Tally, err = tallyRollback(folderView, changes, target.Revision, head.Revision); err != nil {
+		if err := tallyRollback(folderView, changes, target.Revision, head.Revision, &res); err != nil {
 			return res, err
 		}
-		res.Revision, res.Changes, err = s.delegate.saveEdits(ctx, folderView, target.Revision, changes)
+		res.Revision, err = s.delegate.saveEdits(ctx, folderView, target.Revision, changes)
 		res.OnDisk = true // A share sees history itself.
 		return res, err
 	}
@@ -154,10 +154,8 @@ func (s *Service) rollback(
 	res.Revision = uint64(commit.Revision)
 	after := s.views.Committed()
 	defer after.Close()
-	// Count paths, as the dry run does, rather than entries.
 	var counter revisions.Counter
 	err = after.In(f.ID).Compare("", commit.Revision-1, commit.Revision, func(was, now meta.Version) error {
-		res.Changes++
 		counter.Add(was, now)
 		warnIfRulesChange(&res.Warning, was.Path, was.Entry, now.Entry)
 		return nil
@@ -165,7 +163,7 @@ func (s *Service) rollback(
 	if err != nil {
 		return res, err
 	}
-	res.Tally = counter.Tally()
+	setTotals(&res, &counter)
 	// A change that was committed after planning has been rolled back too, which the user may not expect.
 	unplanned, err := revisions.LastChange(after.In(f.ID), p, head.Revision, commit.Revision-1)
 	if unplanned.Revision != 0 {
@@ -233,7 +231,6 @@ func (s *Service) rollBackLocally(
 	}
 	res.Local = true
 	res.OnDisk = true
-	res.Changes = uint64(len(edits))
 	res.Revision, err = s.editLocally(ctx, e, f.ID, edits)
 	if e.Inspect().HeldDeletes() > 0 {
 		res.Notice = revisions.JoinNotices(res.Notice, api.Message(reason.RollbackHeld(f.Name)))
@@ -320,11 +317,9 @@ func previewRollback(
 	ctx context.Context, v *meta.FolderView, changes editList, target, head id.Revision,
 	res *api.RollbackResult, emit func(api.RollbackChange) error,
 ) error {
-	res.Counts = map[string]uint64{"create": 0, "modify": 0, "attributes": 0, "delete": 0}
+	res.Counts = map[string]uint64{"create": 0, "modify": 0, "attributes": 0, "rename": 0, "delete": 0}
 	noted := func(fn func(folder.Edit) error) error {
 		return changes(func(x folder.Edit) error {
-			res.Changes++
-			res.Counts[revisions.Action(x.Old, x.New, "")]++
 			warnIfRulesChange(&res.Warning, x.Path, x.Old, x.New)
 			if err := ctx.Err(); err != nil {
 				return err
@@ -336,9 +331,10 @@ func previewRollback(
 	if err != nil {
 		return err
 	}
-	res.Tally = counter.Tally()
+	setTotals(res, counter)
 	for x := range counter.Entries() {
-		c := api.RollbackChange{Action: x.Action, Kind: x.Kind.String(), Size: x.Size}
+		res.Counts[x.Action]++
+		c := api.RollbackChange{Action: x.Action, Kind: x.Kind.String(), Size: x.Size, Edited: x.Edited}
 		c.Path, c.PathB64 = api.EncodePath(string(x.Path))
 		c.From, c.FromB64 = api.EncodePath(string(x.From))
 		if err := emit(c); err != nil {

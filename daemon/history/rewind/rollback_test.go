@@ -55,6 +55,7 @@ func TestRollbackMatchesDryRun(t *testing.T) {
 			if !slices.IsSorted(listed) {
 				t.Errorf("not in path order: %q", listed)
 			}
+			items := len(listed)
 			listed = append(listed, movedFrom...) // A move changes two paths.
 			slices.Sort(listed)
 			listed = slices.Compact(listed)
@@ -78,7 +79,7 @@ func TestRollbackMatchesDryRun(t *testing.T) {
 			for _, x := range res.Counts {
 				n += x
 			}
-			if !slices.Equal(done, listed) || n != res.Changes || int(n) != len(listed) {
+			if !slices.Equal(done, listed) || n != res.Changes || int(n) != items {
 				t.Errorf("rollback %q to %d: listed %q (%d, counts %v), did %q", path, target, listed, res.Changes, res.Counts, done)
 			}
 		}

@@ -98,24 +98,21 @@ func replaceUnrevivable(head *history.Tree, changes []entry.Change) {
 }
 
 // saveEdits commits edits that bring back what existed at the revision from, or last before it.
-// It also returns their number.
 func (d *delegate) saveEdits(
 	ctx context.Context, v *meta.FolderView, from id.Revision, edits editList,
-) (revision, count uint64, _ error) {
+) (revision uint64, _ error) {
 	t := editTranslator{
 		tree: v.Entries(), from: from, newID: workspace.NewIDs(), now: entry.TimeOf(time.Now()),
 		made: map[id.Path]entry.ID{},
 	}
 	err := edits(func(x folder.Edit) error {
-		count++
 		t.add(x)
 		return ctx.Err()
 	})
 	if err != nil {
-		return 0, 0, err
+		return 0, err
 	}
-	revision, err = d.save(ctx, t.tree, t.changes)
-	return revision, count, err
+	return d.save(ctx, t.tree, t.changes)
 }
 
 // editTranslator turns edits of paths into changes of entries.

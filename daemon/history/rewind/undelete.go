@@ -150,7 +150,7 @@ func (s *Service) Undelete(
 		return plan.res, err
 	}
 	if s.delegate != nil {
-		plan.res.Revision, _, err = s.delegate.saveEdits(ctx, folderView, head.Revision, listOf(plan.edits))
+		plan.res.Revision, err = s.delegate.saveEdits(ctx, folderView, head.Revision, listOf(plan.edits))
 		plan.res.OnDisk = true // A share sees history itself.
 		return plan.res, err
 	}

@@ -267,6 +267,7 @@ func (p *undoPlan) describe() []api.RollbackChange {
 		}
 		c := api.RollbackChange{
 			Action: revisions.Action(s.now, s.value, from), Kind: shown.Kind.String(), Size: shown.Size,
+			Edited: from != "" && !s.now.SameContent(s.value),
 		}
 		c.Path, c.PathB64 = api.EncodePath(string(path))
 		c.From, c.FromB64 = api.EncodePath(string(from))

@@ -22,7 +22,7 @@ const plannedActions = {
 /** @param {Api.RollbackChange} change */
 const plannedRow = (change) =>
   html`<li>
-    <${ActionBadge} action=${change.action} names=${plannedActions} />
+    <${ActionBadge} action=${change.action} edited=${change.edited} names=${plannedActions} />
     <span>
       ${change.from && html`<span class="muted">${display(pathOf(change, "from"))} → </span>`}
       ${display(pathOf(change))}

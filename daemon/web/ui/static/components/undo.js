@@ -37,7 +37,7 @@ export const skipReasons = {
  */
 export const plannedChange = (change) =>
   html`<li>
-    <${ActionBadge} action=${change.action} names=${actions} />
+    <${ActionBadge} action=${change.action} edited=${change.edited} names=${actions} />
     <span>
       ${change.from && html`<span class="muted">${display(pathOf(change, "from"))} → </span>`}
       ${display(pathOf(change))}${change.kind === "directory" && "/"}
