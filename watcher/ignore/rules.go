@@ -100,6 +100,9 @@ func Decode(data []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if strings.Contains(text, "\r") && !strings.Contains(text, "\n") {
+		return "", errors.New("its lines end in carriage returns alone; save it with LF or CRLF line endings")
+	}
 	// A carriage return that is left at the end of a line belongs to the pattern, and Parse would drop a single one.
 	return strings.ReplaceAll(text, "\r\n", "\r\r\n"), nil
 }

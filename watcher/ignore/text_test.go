@@ -51,6 +51,14 @@ func TestLoadRefusesWhatIsNotText(t *testing.T) {
 	}
 }
 
+// The whole file would be one rule, which matches nothing.
+func TestLoadRefusesCarriageReturnsAsLineEnds(t *testing.T) {
+	t.Parallel()
+	if why := Load([]byte("*.key\r.env\r")).Reason(); !strings.Contains(why, "carriage returns") {
+		t.Errorf("the reason is %q", why)
+	}
+}
+
 func TestLitterInAnyCase(t *testing.T) {
 	t.Parallel()
 	var s Set
