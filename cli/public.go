@@ -17,7 +17,6 @@ import (
 	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 	"github.com/lockstep-sync/lockstep/internal/usertext"
 )
@@ -265,7 +264,7 @@ func (c *publicOnCommand) offerServer(ctx context.Context) error {
 
 func (c *publicOnCommand) askForServer(ctx context.Context, st api.Status) (bool, error) {
 	hasServer := slices.ContainsFunc(st.Cluster.Nodes, func(m api.ClusterMember) bool { return m.Server })
-	if hasServer || level.Level(st.Cluster.Level) < level.Household {
+	if hasServer {
 		return false, nil
 	}
 	if c.app.prompt.ShouldAsk() {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
@@ -46,7 +45,7 @@ func (u *upCommand) becomeServer(ctx context.Context, rep *upReport, askFirst bo
 	}
 	if askFirst {
 		hasServer := slices.ContainsFunc(st.Cluster.Nodes, func(m api.ClusterMember) bool { return m.Server })
-		if hasServer || level.Level(st.Cluster.Level) < level.Household {
+		if hasServer {
 			return nil
 		}
 		fmt.Fprint(u.app.prompt.Stderr, serverOffer)

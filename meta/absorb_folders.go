@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
@@ -120,7 +119,7 @@ func (a *absorber) keepRevisionsOf(f Folder, names map[id.Node]string) error {
 		a.abandon(c.Hash)
 		var commands []command.CommitCmd
 		if !f.Destroyed() { // Otherwise the content is gone.
-			commands = Redo(tree, c, level.Witness)
+			commands = Redo(tree, c)
 		}
 		for _, cmd := range commands {
 			created, err := a.merge(c, cmd, names[c.Node], open[r])

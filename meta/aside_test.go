@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
@@ -111,7 +110,7 @@ func TestRedoKeepsContentAside(t *testing.T) {
 	w := newWorld(t)
 	w.commit(nodeA, put("g", command.Base{}, file("one")))
 	for range 2 {
-		for _, cmd := range Redo(v.In(branch.folder).Entries(), original, level.Aside) {
+		for _, cmd := range Redo(v.In(branch.folder).Entries(), original) {
 			w.must(w.do(nodeA, cmd))
 		}
 	}

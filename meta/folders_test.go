@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
@@ -13,7 +12,6 @@ func TestFolderDirectory(t *testing.T) {
 	w := newWorld(t)
 	c := command.FolderCmd{Op: command.FolderCreate, ID: id.Folder{0x22}, Name: "meine-bucher"}
 	c.Options = map[string]string{command.OptionDirectory: "Meine Bücher"}
-	w.equal("level", command.Requires(c), level.Desktop)
 	w.must(w.do(nodeA, c))
 	w.equal("directory", w.record(c.ID).Directory(), "Meine Bücher")
 

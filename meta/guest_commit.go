@@ -170,7 +170,7 @@ func (g *guestSave) apply(proposed []entry.Change) error {
 }
 
 // withoutRevivals leaves out the conflicts of changes that are based on a deletion, and so mean to take it back.
-// The kinds of share from before level.Devices keep them, because their saves must keep their effect.
+// Other kinds of share keep them, because the saves in old logs must keep their effect.
 func (g *guestSave) withoutRevivals(conflicts []rules.Conflict, changes []entry.Change) []rules.Conflict {
 	share := g.tree.share
 	isDirectoryLogin := share.Kind == command.ShareLogin && share.Root != entry.Root

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/internal/test/golden"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
@@ -33,10 +34,11 @@ type recordedEffect struct {
 
 func recordingPath(l level.Level) string { return fmt.Sprintf("testdata/levels/%d.gob.zst", l) }
 
-// TestRecordedLevels checks that commands still do exactly what they do in the releases that we sync with.
+// TestRecordedLevels checks that commands still do exactly what they do in earlier releases, whose
+// logs this one may have to apply.
 func TestRecordedLevels(t *testing.T) {
 	t.Parallel()
-	for l := level.Floor; l <= level.Latest; l++ {
+	for l := golden.FirstLevel; l <= level.Latest; l++ {
 		logs, err := readRecording(l)
 		if errors.Is(err, fs.ErrNotExist) && l > level.Floor {
 			continue // Package command checks that each level with additions has a recording.
@@ -73,7 +75,7 @@ func (log recordedLog) check(l level.Level) error {
 	for i, got := range effects {
 		c := commandIn(log.Entries[i])
 		want := log.Effects[i]
-		if c != nil && command.Requires(c) > l {
+		if c != nil && command.Requires(c) > max(l, level.Floor) {
 			if want.Refused {
 				return nil // A later level has given a meaning to an invalid value, so the rest cannot be compared.
 			}

@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
@@ -9,8 +8,8 @@ import (
 
 // Redo returns commands that repeat the effect of commit c on another history, as edits. tree must have c. There
 // are several commands if one would be too large. Versions that were pruned or purged are left out. The caller must
-// check tree.Err. The commands are valid at the level l.
-func Redo(tree *history.Tree, c Commit, l level.Level) []command.CommitCmd {
+// check tree.Err.
+func Redo(tree *history.Tree, c Commit) []command.CommitCmd {
 	if c.Origin == command.OriginSetAside {
 		return redoSetAside(tree, c)
 	}
@@ -33,7 +32,7 @@ func Redo(tree *history.Tree, c Commit, l level.Level) []command.CommitCmd {
 			continue
 		}
 		// The other history may have a directory of this name too, and the rules would merge the two.
-		change.Doubtful = l >= level.Witness && before.State == 0 && change.New.Kind == entry.Dir
+		change.Doubtful = before.State == 0 && change.New.Kind == entry.Dir
 		changes = append(changes, change)
 	}
 	return splitCommit(command.CommitCmd{Folder: c.Folder, Origin: origin, Message: c.Message}, changes)

@@ -19,6 +19,4 @@ type ConfigRequest struct {
 // ConfigResult has the values that are in effect, in the form of ConfigRequest.Set.
 type ConfigResult struct {
 	Values map[string]string `json:"values"`
-	// AfterUpgrade lists the keys that keep their defaults until the upgrade is finished.
-	AfterUpgrade []string `json:"after_upgrade,omitempty"`
 }

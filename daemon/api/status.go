@@ -118,8 +118,6 @@ type NodeStatus struct {
 	PortMapping *PortMapping `json:"port_mapping,omitempty"`
 	// Public is nil unless this machine is to serve links and logins.
 	Public *PublicStatus `json:"public,omitempty"`
-	// WebDAV repeats a part of Public for older programs. It is nil unless Public has Listen.
-	WebDAV *WebDAVStatus `json:"webdav,omitempty"`
 	// Reasons describes a recent interruption: an unclean shutdown, a suspension or a
 	// loss of connectivity.
 	Reasons []*reason.Reason `json:"reasons,omitempty"`

@@ -14,7 +14,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/network/relay"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -110,9 +109,6 @@ func (s *RelaySetting) Use(ctx context.Context, r api.RelayUseRequest) (none api
 	if err != nil {
 		return none, reason.Errorf(reason.RelayTokenMalformed(), "%s: %w", action, err)
 	}
-	if s.Proposer.Level() < level.Reach {
-		return none, reason.Errorf(reason.UpgradeUnfinished(), "%s: the upgrade of your machines is not finished", action)
-	}
 	refusal := s.Client.Check(ctx, next)
 	if refusal.Is(reason.RelayUnreachable) {
 		return none, reason.Because(reason.RelayNotFound(), refusal)
@@ -128,9 +124,6 @@ func (s *RelaySetting) Use(ctx context.Context, r api.RelayUseRequest) (none api
 
 // Off handles api.OpRelayOff.
 func (s *RelaySetting) Off(ctx context.Context, _ api.RelayOffRequest) (api.RelayResult, error) {
-	if s.Proposer.Level() < level.Reach {
-		return api.RelayResult{}, nil // There cannot be a relay yet.
-	}
 	return s.change(ctx, "stop using the relay", command.Relay{})
 }
 

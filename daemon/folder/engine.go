@@ -101,13 +101,12 @@ type Options struct {
 	AskKeepers func(context.Context)
 	// Moved is called when the applied revision changes.
 	Moved func()
-	// Room, Reserve, CacheRoom, Online, IsKeeper, Household and HeldBack are described at workspace.Workspace.
+	// Room, Reserve, CacheRoom, Online, IsKeeper and HeldBack are described at workspace.Workspace.
 	Room      func() error
 	Reserve   vfs.Reserve
 	CacheRoom func() int64
 	Online    func(id.Node) bool
 	IsKeeper  func() bool
-	Household func() bool
 	HeldBack  func() bool
 	Log       *slog.Logger
 	// CheckDatabase examines snapshots of SQLite databases. It is required if the folder can contain one.
@@ -145,7 +144,7 @@ func (o Options) workspace() *workspace.Workspace {
 		Log:   cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "folder", "folder", o.ID),
 		Trace: trace.New(), OpenRoot: o.FS, Room: o.Room, Reserve: o.Reserve, CacheRoom: o.CacheRoom, Online: o.Online,
 		IsKeeper: o.IsKeeper, HeldBack: o.HeldBack, SharedAttrs: o.SharedAttrs, Privileged: o.Privileged,
-		CheckDatabase: o.CheckDatabase, Household: o.Household, LocalPermissions: o.LocalPermissions,
+		CheckDatabase: o.CheckDatabase, LocalPermissions: o.LocalPermissions,
 		AsideNoted: make(chan struct{}, 1),
 	}
 	if o.Guest != nil {

@@ -43,9 +43,6 @@ func newScope(ws *workspace.Workspace, watch *watcher.Watcher, o Options) *scope
 // policy returns the planner's policy. Call loadLocalRules first.
 func (s *scope) policy() reconcile.Policy {
 	p := reconcile.Policy{ReceiveOnly: s.configured == ModeReceive, Guest: s.guest != nil, Private: s.isPrivate}
-	if s.guest == nil { // A guest cannot suspend the owner's shares.
-		p.Doubts = func() bool { return s.level() >= level.Witness }
-	}
 	if s.configured == ModeSend { // It must not send what others ignore.
 		p.Receives = func(v entry.Version) bool { return v.IsLive() && v.Name == ignore.Name }
 	}

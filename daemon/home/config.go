@@ -19,11 +19,10 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// floorVersion is the format version of node.json, and of the stores next to it, at level.Floor.
-const floorVersion = 2
+// unnumberedFormat is the format version of the homes from before there were levels.
+const unnumberedFormat = 2
 
-// storedConfig is the form of Config on disk. It must not gain keys: release 0.3.1 would complain about those
-// instead of saying that it is too old.
+// storedConfig is the form of Config on disk.
 type storedConfig struct {
 	Version int `json:"version"`
 	Config
@@ -31,7 +30,7 @@ type storedConfig struct {
 
 // Config is the content of node.json, which records how the node was set up.
 type Config struct {
-	// Level is the level at which the node works. It is stored as the format version. Zero means level.Floor.
+	// Level is the level at which the node works. It is stored as the format version. It is at least level.Floor.
 	Level   level.Level `json:"-"`
 	Cluster id.Cluster  `json:"cluster"`
 	Name    string      `json:"name"`
@@ -78,7 +77,25 @@ func (h Dir) CheckFormat() error {
 }
 
 // LoadConfig reads node.json. It returns ErrNoNode if the file does not exist.
-func (h Dir) LoadConfig() (c Config, err error) {
+func (h Dir) LoadConfig() (Config, error) {
+	stored, err := h.loadStored()
+	return stored.Config, err
+}
+
+// raiseToFloor records level.Floor in a home of a lower level, so that the releases which could not read what this
+// program writes refuse the home. The caller must hold the lock.
+func (h Dir) raiseToFloor() error {
+	stored, err := h.loadStored()
+	if err != nil || stored.Version == int(stored.Level) {
+		return nil // Whoever needs the configuration reports that it cannot be read.
+	}
+	if err := h.SaveConfig(stored.Config); err != nil {
+		return fmt.Errorf("upgrade the home directory: %w", err)
+	}
+	return nil
+}
+
+func (h Dir) loadStored() (c storedConfig, err error) {
 	data, err := atomicfile.ReadSmall(h.ConfigFile())
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, reason.Errorf(reason.HomeHasNoNode(), "%w: %s", ErrNoNode, h)
@@ -90,9 +107,9 @@ func (h Dir) LoadConfig() (c Config, err error) {
 	d.DisallowUnknownFields()
 	var stored storedConfig
 	err = d.Decode(&stored) // An unknown key does not keep it from reading the version.
-	l, supported := level.OfFormat(stored.Version, floorVersion)
+	l, supported := level.OfFormat(stored.Version, unnumberedFormat)
 	switch {
-	case stored.Version > floorVersion && !supported:
+	case stored.Version > unnumberedFormat && !supported:
 		return c, reason.Errorf(reason.HomeTooNew(), "%w: %s", ErrNewFormat, h)
 	case err != nil:
 		return c, fmt.Errorf("read machine configuration %s: %w", h.ConfigFile(), err)
@@ -102,7 +119,7 @@ func (h Dir) LoadConfig() (c Config, err error) {
 		return c, reason.Errorf(reason.HomeTooOld(), "%w: %s", ErrOldFormat, h)
 	}
 	stored.Level = l
-	return stored.Config, nil
+	return stored, nil
 }
 
 // configMu serializes UpdateConfig. Other processes are kept out by the home directory's lock.
@@ -122,7 +139,7 @@ func (h Dir) UpdateConfig(change func(*Config)) error {
 
 // SaveConfig writes node.json atomically. While the node runs, use UpdateConfig.
 func (h Dir) SaveConfig(c Config) error {
-	data, err := json.MarshalIndent(storedConfig{Version: c.Level.Format(floorVersion), Config: c}, "", "  ")
+	data, err := json.MarshalIndent(storedConfig{Version: int(max(c.Level, level.Floor)), Config: c}, "", "  ")
 	if err != nil {
 		return fmt.Errorf("encode machine configuration: %w", err)
 	}

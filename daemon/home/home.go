@@ -97,6 +97,9 @@ var ErrLocked = errors.New("another daemon is using this home directory")
 // Lock takes the advisory lock that allows one daemon per home directory. It
 // returns ErrLocked if another process holds it. The operating system releases
 // the lock when the process exits.
+//
+// Whatever changes a home takes the lock first, so this is also where a home of an earlier release is raised to
+// level.Floor.
 func (h Dir) Lock() (release func(), err error) {
 	l := flock.New(h.LockFile(), flock.SetFlag(os.O_RDWR|os.O_CREATE), flock.SetPermissions(0o600))
 	locked, err := l.TryLock()
@@ -105,6 +108,9 @@ func (h Dir) Lock() (release func(), err error) {
 	}
 	if !locked {
 		return nil, reason.Errorf(reason.HomeLocked(), "%w: %s", ErrLocked, h)
+	}
+	if err := h.raiseToFloor(); err != nil {
+		return nil, errors.Join(err, l.Unlock())
 	}
 	return func() { _ = l.Unlock() }, nil
 }

@@ -85,7 +85,8 @@ func TestGoldenConfig(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stored := golden.Text(t, name, string(data))
+		// The golden files have the oldest format that is read as it is. Only the number has changed since.
+		stored := golden.Text(t, name, strings.Replace(string(data), `"version": 24`, `"version": 2`, 1))
 		write := func(text string) {
 			t.Helper()
 			if err := os.WriteFile(h.ConfigFile(), []byte(text), 0o600); err != nil {
@@ -190,5 +191,30 @@ func TestHomeOfALaterReleaseIsLeftAlone(t *testing.T) {
 	}
 	if entries, _ := os.ReadDir(string(h)); len(entries) != 1 {
 		t.Errorf("the directory has %v", entries)
+	}
+}
+
+// An earlier release must refuse the home before this one writes anything that it could not read.
+func TestLockRaisesAnOldHome(t *testing.T) {
+	t.Parallel()
+	for version, want := range map[int]int{1: 1, 2: 24, 19: 24, 22: 24, 24: 24, 25: 25, 99: 99} {
+		h := Dir(t.TempDir())
+		text := fmt.Appendf(nil, `{"version": %d, "name": "desk"}`, version)
+		if err := os.WriteFile(h.ConfigFile(), text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		release, err := h.Lock()
+		if err != nil {
+			t.Fatal(err)
+		}
+		release()
+		text, err = os.ReadFile(h.ConfigFile())
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got storedConfig
+		if err := json.Unmarshal(text, &got); err != nil || got.Version != want || got.Name != "desk" {
+			t.Errorf("version %d became %s, %v; want version %d", version, text, err, want)
+		}
 	}
 }

@@ -24,7 +24,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/fileops"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -213,11 +212,8 @@ func (m *Manager) add(f id.Folder, name, root string, set local.Settings) error 
 // directory is as in command.OptionDirectory, and may be empty.
 func (m *Manager) CreateFolder(ctx context.Context, name, directory string) (id.Folder, error) {
 	f := id.NewFolder()
-	options := map[string]string{retention.Option: retention.Default}
-	if m.proposer.Level() >= level.Household {
-		options[meta.OptionCopies] = meta.CopiesAuto
-	}
-	if directory != "" && m.proposer.Level() >= level.Desktop {
+	options := map[string]string{retention.Option: retention.Default, meta.OptionCopies: meta.CopiesAuto}
+	if directory != "" {
 		options[command.OptionDirectory] = directory
 	}
 	out, err := m.proposer.Do(ctx, command.FolderCmd{Op: command.FolderCreate, ID: f, Name: name, Options: options})

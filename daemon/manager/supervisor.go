@@ -18,7 +18,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
@@ -201,7 +200,6 @@ func (s *supervisor) newRunner(f id.Folder, root string) (*runner, error) {
 		Lacking:    func() { s.opts.Peers.AwaitProgress(f) }, // Not every peer reports unasked that it has got further.
 		Guest:      s.opts.Guest,
 		AskKeepers: func(ctx context.Context) { s.opts.AskKeepers(ctx, f) },
-		Household:  func() bool { return s.opts.Proposer.Level() >= level.Household },
 		IsKeeper: func() bool {
 			v := s.opts.Machine.View()
 			defer v.Close()

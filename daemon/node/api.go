@@ -34,13 +34,13 @@ func (n *node) api() api.Handlers {
 	})
 	figures := &space.Reporter{
 		Usage: n.usage, Machine: n.machine, Members: n.members, Folders: n.registry, Peers: n.peers.Presence,
-		Chunks: n.chunks, Level: n.proposer.Level,
+		Chunks:        n.chunks,
 		UploadBytes:   n.uploadBytes,
 		UploadSenders: n.uploads.List,
 	}
 	estimator := &space.Estimator{
 		Home: n.home, Machine: n.machine, Members: n.members, Quorum: n.quorum, Folders: n.registry,
-		Chunks: n.chunks, Level: n.proposer.Level, CheckRoot: n.manager.CheckRoot,
+		Chunks: n.chunks, CheckRoot: n.manager.CheckRoot,
 	}
 	shares := newShareAdmin(n, n.gateway.URL)
 	resender := shareadmin.Resender{

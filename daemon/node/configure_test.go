@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 func TestAPIChangesOnlyHarmlessSettings(t *testing.T) {
@@ -28,19 +26,5 @@ func TestAPIChangesOnlyHarmlessSettings(t *testing.T) {
 	offered := []string{"limit_down", "limit_up", "notifications", "pause_on_metered"}
 	if !slices.Equal(slices.Sorted(maps.Keys(got.Values)), offered) || got.Values["limit_up"] != "0" {
 		t.Errorf("got %+v", got)
-	}
-}
-
-func TestNewSettingWaitsForTheUpgrade(t *testing.T) {
-	t.Parallel()
-	_, dir := newHome(t)
-	if err := home.Dir(dir).UpdateConfig(func(c *home.Config) { c.Level = level.Floor }); err != nil {
-		t.Fatal(err)
-	}
-	wantText(t, ChangeSetting(dir, "notifications", []string{"false"}), "upgrade")
-	for key, value := range map[string]string{"notifications": "true", "limit_up": "1MB"} {
-		if err := ChangeSetting(dir, key, []string{value}); err != nil {
-			t.Errorf("%s: %v", key, err)
-		}
 	}
 }

@@ -92,7 +92,7 @@ func newConsensusLayer(env *environment, stores *storeLayer, network *networkLay
 	l.witnesses = rejoin.NewWitnesses(rejoin.WitnessesOptions{
 		Home: env.home, Detector: l.detector, Members: network.members, Addresses: network.addresses,
 		Machine: stores.machine, Local: stores.local, Peers: network.peers.Presence, Requests: network.peers.Requests,
-		Level: network.transport.Levels.Present, Log: env.log, Fail: env.failed.send, Fatal: env.fatal,
+		Log: env.log, Fail: env.failed.send, Fatal: env.fatal,
 	})
 	l.uptime = cluster.NewUptimeMeter(cluster.UptimeOptions{
 		Path: env.home.Path(home.UptimeFile), Peers: network.members.Nodes, Online: network.peers.Presence.Online,
@@ -104,7 +104,7 @@ func newConsensusLayer(env *environment, stores *storeLayer, network *networkLay
 		Online: network.peers.Presence.Online, PeerView: network.peers.Presence.RaftView, Log: env.log, Now: env.now,
 		Ping:    func(ctx context.Context, m id.Node) bool { return handlers.isResponsive(ctx, m) },
 		Applied: func(m id.Node) uint64 { return handlers.appliedIndex(m) },
-		Uptime:  l.memberUptime, Name: network.members.Name, Level: network.transport.Levels.Present,
+		Uptime:  l.memberUptime, Name: network.members.Name,
 	})
 	if err != nil {
 		return nil, err
@@ -141,13 +141,10 @@ func newConsensusLayer(env *environment, stores *storeLayer, network *networkLay
 		Machine: stores.machine, Peers: network.peers.Presence, Proposer: l.proposer, Log: env.log, Now: env.now,
 		Addresses: network.addresses, Fail: env.failed.send, Answers: network.transport.Answers,
 	})
-	l.upgrades, err = upgrade.New(upgrade.Options{
-		Session: session, Members: network.members, Quorum: l.quorum, Levels: network.transport.Levels,
+	l.upgrades = upgrade.New(upgrade.Options{
+		Members: network.members, Quorum: l.quorum, Levels: network.transport.Levels,
 		Local: stores.local, Now: env.now, Log: env.log,
 	})
-	if err != nil {
-		return nil, err
-	}
 	l.introducer = &cluster.Introducer{
 		Home: env.home, Members: network.members, Machine: stores.machine, Quorum: l.quorum,
 		Addresses: network.addresses, Log: env.log,

@@ -18,7 +18,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/status/notify"
 	"github.com/lockstep-sync/lockstep/daemon/web/metrics"
 	"github.com/lockstep-sync/lockstep/daemon/web/ui"
-	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 // monitor calls run while serving the web UI and metrics and sending notifications, as configured. All
@@ -43,7 +42,7 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 		}
 	}()
 	if d.opts.Desktop {
-		desktop = newDesktop(d.opts, d.notifiesDesktop)
+		desktop = newDesktop(d.opts, func() bool { return d.live.Get().Notifications })
 		wg.Go(func() { desktop.Run(monitorCtx) })
 	}
 	if len(settings.NotifyCommand) > 0 {
@@ -141,13 +140,4 @@ func ShowFailedStart(ctx context.Context, dir string, cause error) {
 
 func newDesktop(o RunOptions, enabled func() bool) *notify.Desktop {
 	return notify.NewDesktop(notify.DesktopOptions{Home: home.Dir(o.Home), Enabled: enabled, Now: time.Now, Log: o.Log})
-}
-
-// notifiesDesktop applies the setting notifications. Until the upgrade is finished that cannot be turned off, so its
-// default does not apply.
-func (d *daemon) notifiesDesktop() bool {
-	if cfg, err := d.home.LoadConfig(); err == nil && cfg.Level < level.Desktop {
-		return false
-	}
-	return d.live.Get().Notifications
 }

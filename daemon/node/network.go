@@ -91,7 +91,6 @@ func newNetworkLayer(env *environment, stores *storeLayer, listener net.Listener
 	})
 	l.members.OnChange = l.membersChanged
 	l.membersChanged()
-	env.metered.setLevel(env.cfg.Level)
 	l.relay = relay.NewClient(relay.ClientOptions{
 		Identity: env.ident, Transport: l.transport, Changed: env.changes.Notify, Log: env.log,
 	})
@@ -146,7 +145,6 @@ func (l *networkLayer) saveLevel(next level.Level, from id.Node) error {
 	if err := l.env.home.UpdateConfig(func(c *home.Config) { c.Level = next }); err != nil {
 		return err
 	}
-	l.env.metered.setLevel(next)
 	if !l.handlers.isLogEmpty() { // A node that has just joined only learns its cluster's level.
 		l.env.log.Info("the upgrade is finished; older versions can no longer sync with this machine",
 			"new_level", int(next), "from", l.members.Name(from))

@@ -13,7 +13,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/pause"
 	"github.com/lockstep-sync/lockstep/daemon/network/metered"
 	"github.com/lockstep-sync/lockstep/daemon/share/guest"
-	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 // connectionTimeout limits how long the start waits to learn whether the connection is metered.
@@ -28,10 +27,6 @@ func (d *daemon) startPause(ctx context.Context) (stop func()) {
 	}
 	d.pause = pause.Open(o)
 	d.metered = &meteredRule{machine: d.pause, live: d.live}
-	// Accepted shares start before the node, which reports a home that it cannot read.
-	if cfg, err := d.home.LoadConfig(); err == nil {
-		d.metered.setLevel(cfg.Level)
-	}
 
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -64,10 +59,7 @@ type meteredRule struct {
 	mu         sync.Mutex          // guards the fields below
 	connection *metered.Connection // nil while it is not known
 	server     bool
-	level      level.Level
 }
-
-func (r *meteredRule) setLevel(l level.Level) { r.update(func() { r.level = l }) }
 
 func (r *meteredRule) setServer(server bool) { r.update(func() { r.server = server }) }
 
@@ -93,8 +85,7 @@ func (r *meteredRule) update(change func()) {
 	}
 	setting := r.live.Get().PauseOnMetered
 	enabled := setting == "true"
-	// Until the upgrade is finished the setting cannot be changed, so its default must not pause anything.
-	if setting == "auto" && r.level >= level.Desktop {
+	if setting == "auto" {
 		// A machine that stays in one place would never get to a better connection.
 		enabled = r.portable && !r.server
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/home/pause"
 	"github.com/lockstep-sync/lockstep/daemon/network/metered"
-	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 func setPaused(t *testing.T, svc api.Service, paused bool) {
@@ -104,11 +103,6 @@ func TestByDefaultOnlyALaptopPausesOnAMeteredConnection(t *testing.T) {
 			connection: &metered.Connection{ID: "phone", Metered: true},
 		}
 		rule.setServer(tc.server)
-		rule.setLevel(level.Floor)
-		if tc.setting == "" && rule.machine.State().Paused() {
-			t.Errorf("%+v: paused before the upgrade is finished", tc)
-		}
-		rule.setLevel(level.Desktop)
 		if got := rule.machine.State().Paused(); got != tc.want {
 			t.Errorf("%+v: paused is %t", tc, got)
 		}

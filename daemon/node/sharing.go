@@ -65,7 +65,7 @@ func newSharingLayer(
 	})
 	l.revocations = site.NewRevocations(site.RevocationOptions{
 		Machine: stores.machine, Local: stores.local, Members: network.members, Quorum: consensus.quorum,
-		Presence: network.peers.Presence, Level: consensus.proposer.Level, Changed: env.changes.Notify, Log: env.log,
+		Presence: network.peers.Presence, Changed: env.changes.Notify, Log: env.log,
 	})
 
 	l.appGate = newAppGate(env, stores, network, consensus, folders, storage)
@@ -146,8 +146,7 @@ func newPublic(env *environment, stores *storeLayer, network *networkLayer, serv
 	})
 }
 
-// saveEndpoint stores e in the former settings. That way there is only one record of it, which earlier releases
-// read too. The zero endpoint removes them.
+// saveEndpoint stores e in config.toml. The zero endpoint removes them.
 func saveEndpoint(h home.Dir, e gateway.Endpoint) error {
 	proxy := ""
 	if e.Proxy.IsValid() {

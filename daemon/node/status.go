@@ -23,7 +23,7 @@ func newStatusLayer(
 	l := &statusLayer{}
 	process := status.Process{
 		Started: env.started, Listen: network.transport.ListenAddr().String(), Address: network.address,
-		Mapper: network.mapper, PreviousExit: previousExit, WebDAV: sharing.public.WebDAV, Relay: network.relay.Status,
+		Mapper: network.mapper, PreviousExit: previousExit, Relay: network.relay.Status,
 		Public: sharing.public.Report,
 	}
 	notices := &status.Notices{

@@ -7,7 +7,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
 	"github.com/lockstep-sync/lockstep/daemon/storage/purge"
 	"github.com/lockstep-sync/lockstep/daemon/storage/scrub"
-	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 // storageLayer backs up, verifies and frees stored history.
@@ -68,8 +67,7 @@ func newStorageLayer(
 		Local: stores.local, PackDirs: stores.chunks.PackDirs, Path: folders.packDirPath, Log: env.log,
 	}
 	l.collector = gc.New(gc.Options{
-		Household: func() bool { return consensus.proposer.Level() >= level.Household },
-		Machine:   stores.machine, Local: stores.local, Chunks: stores.chunks, Raft: consensus.raft,
+		Machine: stores.machine, Local: stores.local, Chunks: stores.chunks, Raft: consensus.raft,
 		Members: network.members, Peers: network.peers.Presence, Requests: network.peers.Requests,
 		Folders: folders.registry, Marker: marker, Pruner: l.pruner, Repairer: l.repairer,
 		Stores:  rechecker{chunks: stores.chunks, backups: l.backups},

@@ -13,7 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
-// startAtFloor starts a node whose cluster was created by release 0.3.1.
+// startAtFloor starts a node whose cluster was created by release 0.5.0.
 func startAtFloor(t *testing.T, now func() time.Time) (n *node) {
 	t.Helper()
 	_, h := newHome(t)
@@ -92,7 +92,7 @@ func TestJoiningDoesNotRaiseTheLevel(t *testing.T) {
 	}
 }
 
-func TestVersionsAreForgottenAfterGoingBack(t *testing.T) {
+func TestVersionsSurviveARestart(t *testing.T) {
 	t.Parallel()
 	ctx := testContext(t)
 	_, h := newHome(t)
@@ -107,39 +107,10 @@ func TestVersionsAreForgottenAfterGoingBack(t *testing.T) {
 	laptop := id.Node{1}
 	stop := start()
 	n.upgrades.Observe(laptop, peers.Heartbeat{Version: "9", MaxLevel: level.Latest})
-	note, err := n.local.Note("upgrade")
-	if err != nil {
-		t.Fatal(err)
-	}
-	stop()
-
-	stop = start()
-	if n.upgrades.Program(laptop).Version != "9" {
-		t.Error("a restart has lost the version")
-	}
-	// Release 0.3.1 leaves the note as it was.
-	if err := n.local.SetNote("upgrade", note, true); err != nil {
-		t.Fatal(err)
-	}
 	stop()
 
 	defer start()()
-	if got := n.upgrades.Program(laptop); got.Version != "" {
-		t.Errorf("the node still believes in %+v", got)
-	}
-}
-
-func TestDesktopNotificationsWaitForTheUpgrade(t *testing.T) {
-	t.Parallel()
-	n := startAtFloor(t, time.Now)
-	d := &daemon{home: n.home, live: n.metered.live}
-	if d.notifiesDesktop() {
-		t.Error("notifications are on while they cannot be turned off")
-	}
-	if err := n.transport.Levels.Raise(level.Desktop); err != nil {
-		t.Fatal(err)
-	}
-	if !d.notifiesDesktop() {
-		t.Error("notifications are off after the upgrade")
+	if n.upgrades.Program(laptop).Version != "9" {
+		t.Error("a restart has lost the version")
 	}
 }

@@ -62,7 +62,6 @@ type Process struct {
 	Mapper  *portmap.Mapper
 	Relay   func() *api.RelayStatus  // optional
 	Public  func() *api.PublicStatus // optional
-	WebDAV  func() *api.WebDAVStatus // optional
 	// PreviousExit is why the previous daemon stopped, or nil after a clean shutdown.
 	PreviousExit *reason.Reason
 }
@@ -127,7 +126,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		Node: api.NodeStatus{
 			ID: self.String(), Name: r.Cluster.Members.Name(self), Version: version.Version,
 			Address: r.Process.Address(), Listen: r.Process.Listen, UptimeS: uptime.Seconds(), PID: os.Getpid(),
-			PortMapping: r.Process.portMapping(), WebDAV: r.Process.webDAV(), Public: r.Process.public(),
+			PortMapping: r.Process.portMapping(), Public: r.Process.public(),
 			Relay: r.Process.relay(), Pause: r.Folders.MachinePause(),
 		},
 		Cluster: r.Cluster.snapshot(), Freshness: fresh, Change: change, NoticeReasons: r.Notices(), Scrub: r.Scrub(),

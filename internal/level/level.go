@@ -11,22 +11,8 @@ type Level int
 
 // The levels. Never change what one means; add another.
 const (
-	// Floor is the only level of release 0.3.1, which calls it its rules version.
-	Floor Level = 18
-	// Household adds servers, copies=auto, backups on disks and SFTP servers, and the rules that save disk space.
-	Household Level = 19
-	// Reach adds the public URL of a machine, and a relay that is not a member.
-	Reach Level = 20
-	// Devices adds paired devices and their links, logins for one directory, and names as people write them.
-	Devices Level = 21
-	// Desktop adds the name of the directory that a folder was added from, resting connections, the tail of the
-	// Raft log, and more saves of mounts under way at once.
-	Desktop Level = 22
-	// Witness lets an only voter that went back in time take its history from another machine or from a backup,
-	// and remain the only voter. It also adds changes that suspend the shares of a replaced directory.
-	Witness Level = 23
-	// People adds people, with their own folders and their devices, and backups that hold a folder's only copy.
-	People Level = 24
+	// Floor is the lowest level at which this program works, and the highest of release 0.5.0.
+	Floor Level = 24
 	// Aside adds revisions that keep content which was set aside, without making it current.
 	Aside Level = 25
 
@@ -43,26 +29,15 @@ func Max() Level {
 	return Latest
 }
 
-// OrFloor returns l, or Floor if l is lower. Data from release 0.3.1 states no level, and so has zero.
-func (l Level) OrFloor() Level { return max(l, Floor) }
+// firstNumbered is the lowest level whose homes and backups have the level as their format version.
+const firstNumbered Level = 19
 
-// Format returns the version number with which data of level l is stored. atFloor is the number that release
-// 0.3.1 uses for that kind of data. Above Floor the number is the level, so that each release refuses exactly
-// what it cannot read.
-func (l Level) Format(atFloor int) int {
-	if l <= Floor {
-		return atFloor
-	}
-	return int(l)
-}
-
-// OfFormat is the inverse of Format. ok is false if this program cannot read data with that version number.
-func OfFormat(format, atFloor int) (l Level, ok bool) {
-	if format == atFloor {
-		return Floor, true
-	}
-	l = Level(format)
-	return l, l > Floor && l <= Max()
+// OfFormat returns the level at which this program continues with a home or a backup of the given format version.
+// earlier is the version that this kind of data had before firstNumbered. A level only adds to the ones below it, so
+// older data is valid at Floor as it is. ok is false if this program cannot read the data.
+func OfFormat(format, earlier int) (l Level, ok bool) {
+	isNumbered := Level(format) >= firstNumbered && Level(format) <= Max()
+	return max(Level(format), Floor), isNumbered || format == earlier
 }
 
 // Range holds the levels at which a machine is willing to work: from its present one to its program's highest.

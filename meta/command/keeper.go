@@ -60,7 +60,7 @@ type Keeper struct {
 }
 
 // Disk is what a member says about the disk that would receive a folder's history. It is zero for a backup, and
-// below level.Household.
+// in old records.
 type Disk struct {
 	// DiskBytes is its approximate size, or 0 if that is unknown.
 	DiskBytes int64 `codec:"ds,omitempty"`

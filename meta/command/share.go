@@ -227,7 +227,7 @@ type GuestCommitCmd struct {
 	// sets it. It is false only in entries from before those rules, which must keep their effect.
 	CheckNames bool
 	// CheckPaths also refuses paths that are longer than meta.MaxGuestPath, including those below a moved
-	// directory, and the move of a directory with a repository in it. Every proposer sets it from level.Witness on.
+	// directory, and the move of a directory with a repository in it. The same applies to it as to CheckNames.
 	CheckPaths bool
 }
 

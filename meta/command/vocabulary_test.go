@@ -8,6 +8,7 @@ import (
 	"os"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -29,17 +30,31 @@ func TestVocabulary(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		recorded, err := os.ReadFile(path)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			t.Fatal(err)
-		}
-		if diff := golden.Diff(string(recorded), words[l]); diff != "" {
+		if diff := golden.Diff(sortedLines(recordedAt(t, l)), sortedLines(words[l])); diff != "" {
 			t.Errorf("The commands of level %d differ from %s:\n%s"+
 				"List anything new in additions, under a new level, and record that: see \"Adding a level\" in "+
 				"CONTRIBUTING.md.\nIf only a Go name has changed, edit it in the file.", l, path, diff)
 		}
 	}
 }
+
+// recordedAt returns the recorded vocabulary of a level. That of level.Floor includes the levels below.
+func recordedAt(t *testing.T, l level.Level) (words string) {
+	first := l
+	if l == level.Floor {
+		first = golden.FirstLevel
+	}
+	for ; first <= l; first++ {
+		recorded, err := os.ReadFile(fmt.Sprintf("testdata/levels/%d.txt", first))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			t.Fatal(err)
+		}
+		words += string(recorded)
+	}
+	return words
+}
+
+func sortedLines(text string) string { return strings.Join(slices.Sorted(strings.Lines(text)), "") }
 
 func TestAdditionsAreRecorded(t *testing.T) {
 	t.Parallel()

@@ -1,37 +1,12 @@
 package raftnode
 
 import (
-	"errors"
-	"log/slog"
-	"os"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 )
-
-// Older releases would overlook the entries in the tail.
-func TestLogHasTailOnlyFromItsLevel(t *testing.T) {
-	present := level.Floor
-	o := Options{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Level: func() level.Level { return present }}
-	disk, err := openLog(o, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer disk.Close()
-	for ; present <= level.Desktop; present++ {
-		storeErr := disk.StoreLog(&raft.Log{Index: uint64(present), Term: 1})
-		files, err := os.ReadDir(o.Dir)
-		if err := errors.Join(storeErr, err); err != nil {
-			t.Fatal(err)
-		}
-		if hasTail := len(files) > 1; hasTail != (present == level.Desktop) {
-			t.Errorf("at level %d, the files are %v", present, files)
-		}
-	}
-}
 
 // lateFollower rejects its first requests, as if their previous entry had not arrived.
 type lateFollower struct {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
@@ -115,8 +114,6 @@ type Options struct {
 	// Committed is the highest index that the node knew to be committed before it stopped, or
 	// 0. Open applies the log up to this index without waiting for a leader.
 	Committed uint64
-	// Level returns the level that the home directory durably has. If it is nil, the oldest formats are written.
-	Level func() level.Level
 	// BeforeRecover, if set, is called by Recover once the log is applied. What it writes to the store
 	// becomes part of the recovered state.
 	BeforeRecover func() error

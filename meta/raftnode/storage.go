@@ -8,7 +8,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/snapshots"
@@ -44,7 +43,6 @@ func openLog(o Options, snapshot uint64) (raftlog.Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	disk.MayUseTail = func() bool { return o.Level != nil && o.Level() >= level.Desktop }
 	return disk, nil
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/snapshots"
 )
@@ -17,7 +16,7 @@ import (
 var keyRules = []byte("LockstepRules")
 
 // stableRules is the rules version of release 0.3.1. Since then, no release has changed the effect of an entry.
-const stableRules = uint64(level.Floor)
+const stableRules = 18
 
 // rulesUpgrade removes the log entries that were applied by a release before 0.3.1. It is safe for
 // concurrent use once detect has returned.

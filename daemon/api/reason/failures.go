@@ -632,12 +632,6 @@ var (
 		Advice: "on one that stays on, run `lockstep public on HOST`, or `lockstep public on --lan` for your " +
 			"home network only; if you have done so, see `lockstep public status` there",
 	})
-	GatewayUnknown = define("gateway_unknown", Message{
-		Text: "this machine does not serve links and WebDAV logins, " +
-			"and cannot make them for another one until the upgrade is finished",
-		Advice: "use a machine that serves them, or run `lockstep public on HOST` here, " +
-			"or `lockstep public on --lan` for your home network only",
-	})
 	NoUploadDirectory = define1("no_upload_directory", text("target"), Message{
 		Advice: "create that directory first; if it exists, `lockstep why {target:plain}` says why it does not sync",
 	})

@@ -56,17 +56,6 @@ var (
 			"then look at `lockstep status --space` again",
 		SetLater: []string{"bytes"},
 	})
-	SpaceCopyUpgrade = define("space_copy_upgrade", Message{
-		Text: textStoredCopy,
-		Advice: "a machine that stays on can store that instead: upgrade all machines, run `lockstep machine upgrade finish`, " +
-			"then look at `lockstep status --space` again",
-		SetLater: []string{"bytes"},
-	})
-	SpaceCopyReflink = define("space_copy_reflink", Message{
-		Text:     textStoredCopy,
-		Advice:   "to let it share its space with the large files, upgrade all machines and run `lockstep machine upgrade finish`",
-		SetLater: []string{"bytes"},
-	})
 	// nodes: the successors.
 	SpaceCopyHandover = define1("space_copy_handover", nodes, Message{
 		Text:     textStoredCopy + ", which is being handed over to {nodes}",

@@ -5,7 +5,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
@@ -26,8 +25,6 @@ const (
 // facts is what one heartbeat shows about a peer's history. The methods decide what follows from it.
 type facts struct {
 	self, peer id.Node
-	// level is the one at which this node works.
-	level level.Level
 	// ownVoter and peersVoter are the only voters according to each node's log, or zero if there are several.
 	ownVoter, peersVoter id.Node
 
@@ -70,15 +67,7 @@ func (f facts) relation() relation {
 // isStale reports whether to tell the peer that it was restored from an old copy, which makes it rejoin with a new
 // key. startedBehind is true if its run began with less Raft state than an earlier one had.
 func (f facts) isStale(startedBehind bool) bool {
-	if f.peer != f.ownVoter {
-		return startedBehind
-	}
-	if f.level >= level.Witness { // The only voter compares the histories itself, and has no votes to forget.
-		return false
-	}
-	// Restarts raise the only voter's term until it no longer starts behind. But nobody else can have committed the
-	// entry that it contradicts.
-	return startedBehind || f.log == raftnode.Contradicted
+	return startedBehind && f.peer != f.ownVoter // The only voter compares the histories itself, and has no votes to forget.
 }
 
 // mayGiveWay reports whether this node may act on a fork. It waits for the only voter to say that there is one,
@@ -87,7 +76,7 @@ func (f facts) mayGiveWay() bool {
 	if f.mayFollowThief { // A removed machine can take the vote, under any key, from a voter that has forgotten it.
 		return false
 	}
-	awaitsVoter := f.peer == f.ownVoter && f.level >= level.Witness
+	awaitsVoter := f.peer == f.ownVoter
 	return f.toldForked || !awaitsVoter
 }
 
@@ -96,13 +85,10 @@ func (f facts) mayGiveWay() bool {
 func (d *Detector) gather(from id.Node, beat peers.Heartbeat) facts {
 	h := beat.Lineage
 	f := facts{
-		self: d.opts.Members.Self(), peer: from, level: d.opts.Transport.Levels.Present(),
+		self: d.opts.Members.Self(), peer: from,
 		ownVoter: d.raft.OnlyVoter(), peersVoter: h.OnlyVoter,
 		log:        d.raft.Compare(beat.AppliedIndex, h.Entry),
 		toldForked: h.Forked && h.Of == d.opts.Session,
-	}
-	if beat.MaxLevel < level.Witness && !beat.Learner { // It does not name its voter, and may be the only one itself.
-		f.peersVoter = from
 	}
 	v := d.opts.Machine.View()
 	defer v.Close()

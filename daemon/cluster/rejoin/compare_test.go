@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
@@ -41,16 +40,11 @@ func TestWhoGivesWay(t *testing.T) {
 	}
 }
 
-// A witness never gives way to the voter that has forgotten its history, at any level.
+// A witness never gives way to the voter that has forgotten its history.
 func TestWitnessOutlastsItsVoter(t *testing.T) {
 	t.Parallel()
 	voter := id.Node{2}
 	f := facts{self: id.Node{1}, peer: voter, ownVoter: voter, peersVoter: voter, log: raftnode.Contradicted}
-	f.level = level.Desktop
-	if !f.isStale(false) {
-		t.Error("before the upgrade is finished, the voter is not told to rejoin")
-	}
-	f.level = level.Witness
 	if f.isStale(true) || f.mayGiveWay() {
 		t.Errorf("the voter must rejoin: %t; the witness may give way: %t", f.isStale(true), f.mayGiveWay())
 	}

@@ -20,7 +20,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/fileops"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -48,7 +47,7 @@ func (n *stoppedNode) giveWay(c *cluster.FatalError) error {
 // canResume reports whether a node that has lost the end of its log can go on as the only voter. Any other node has
 // promised votes or entries that it no longer has, and must rejoin. One without peers recovers instead.
 func (n *stoppedNode) canResume() bool {
-	if n.cfg.Level < level.Witness || len(n.peerNames(n.self)) == 0 {
+	if len(n.peerNames(n.self)) == 0 {
 		return false
 	}
 	onlyVoter, known := raftnode.StoredVoter(raftnode.Options{Dir: n.home.RaftDir(), Self: n.self, Log: n.log})

@@ -14,7 +14,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -149,7 +148,7 @@ func (n *stoppedNode) planQueue(db *local.DB, remote remoteHistory) (plan queueP
 	}
 	v := machine.View()
 	defer v.Close()
-	planner := newQueuePlanner(n.self, n.cfg.Level, v, remote)
+	planner := newQueuePlanner(n.self, v, remote)
 	err = planner.addFolders(db)
 	return planner.plan, err
 }
@@ -157,7 +156,6 @@ func (n *stoppedNode) planQueue(db *local.DB, remote remoteHistory) (plan queueP
 // queuePlanner builds a queuePlan.
 type queuePlanner struct {
 	self   id.Node
-	level  level.Level
 	old    *meta.View // the history that this node leaves
 	remote clusterHistory
 	// brought caches the results of bringsSavesOf.
@@ -165,8 +163,8 @@ type queuePlanner struct {
 	plan    queuePlan
 }
 
-func newQueuePlanner(self id.Node, l level.Level, old *meta.View, remote clusterHistory) *queuePlanner {
-	return &queuePlanner{self: self, level: l, old: old, remote: remote, brought: make(map[authorInFolder]bool)}
+func newQueuePlanner(self id.Node, old *meta.View, remote clusterHistory) *queuePlanner {
+	return &queuePlanner{self: self, old: old, remote: remote, brought: make(map[authorInFolder]bool)}
 }
 
 // addFolders adds the folders that this node has edited, and those that it keeps without a directory.
@@ -461,7 +459,7 @@ func (p *queuePlanner) forkedCommits(folder *meta.FolderView, shared id.Revision
 		if c.Node != p.self {
 			redone.broughtFor = c.Node
 		}
-		for _, cmd := range meta.Redo(tree, c, p.level) {
+		for _, cmd := range meta.Redo(tree, c) {
 			redone.CommitCmd = cmd
 			out = append(out, redone)
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -83,7 +82,7 @@ func (h *household) checkQueue(self id.Node, want ...string) queuePlan {
 	h.t.Helper()
 	v := h.old.Machine.View()
 	defer v.Close()
-	planner := newQueuePlanner(self, level.Witness, v, h)
+	planner := newQueuePlanner(self, v, h)
 	h.must(planner.addFolders(h.local))
 	var got []string
 	for _, p := range planner.plan.unsent {

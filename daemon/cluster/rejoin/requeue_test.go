@@ -9,7 +9,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -132,7 +131,7 @@ func TestRequeuedSavesSuspendSharesFirst(t *testing.T) {
 
 	v := fork.Machine.View()
 	defer v.Close()
-	forked, err := newQueuePlanner(fork.Self, level.Witness, v, nil).forkedCommits(v.In(fork.Folder), 1, onlyBy(fork.Self))
+	forked, err := newQueuePlanner(fork.Self, v, nil).forkedCommits(v.In(fork.Folder), 1, onlyBy(fork.Self))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,10 +154,5 @@ func TestRequeuedSavesSuspendSharesFirst(t *testing.T) {
 	}
 	if joined.Position("wedding/pay", 0).ID == entry.Root {
 		t.Error("the saves were not merged")
-	}
-
-	forked, err = newQueuePlanner(fork.Self, level.Floor, v, nil).forkedCommits(v.In(fork.Folder), 1, onlyBy(fork.Self))
-	if err != nil || command.Requires(forked[0].CommitCmd) > level.Floor {
-		t.Errorf("the saves are not valid before the upgrade is finished: %v", err)
 	}
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/fileops"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -51,7 +50,6 @@ type WitnessesOptions struct {
 	Local     *local.DB
 	Peers     *peers.Presence
 	Requests  *peers.Requests
-	Level     func() level.Level
 	Log       *slog.Logger
 	// Fail stops the node with an error, and Fatal is as in Options.
 	Fail, Fatal func(error)
@@ -117,7 +115,7 @@ func (w *Witnesses) giveWayTo(ctx context.Context, witnesses []id.Node) error {
 	slices.SortFunc(witnesses, func(a, b id.Node) int { return cmp.Compare(beats[b].AppliedIndex, beats[a].AppliedIndex) })
 	furthest := beats[witnesses[0]].Lineage
 	staysVoter := furthest != nil && furthest.OnlyVoter == w.opts.Members.Self()
-	if !staysVoter || w.opts.Level() < level.Witness {
+	if !staysVoter {
 		return w.rejoinThrough(witnesses)
 	}
 	var failures []error
@@ -158,7 +156,7 @@ func (w *Witnesses) fetch(ctx context.Context, node id.Node, db *kv.DB) error {
 // history's rows to an empty database, and must fail unless this node is proven to have written them. check must
 // fail unless they have something that this node lacks. The error says why the node keeps running.
 func (w *Witnesses) GiveWayToBackup(name string, load func(*kv.DB) error, check func(*meta.View) error) error {
-	if w.opts.Level() < level.Witness || !w.opts.Detector.onlyVoter() {
+	if !w.opts.Detector.onlyVoter() {
 		return errors.New("only the only voter can take its history from a backup")
 	}
 	return w.giveWay(name, load, func(v *meta.View) error {

@@ -18,7 +18,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
-	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
@@ -37,7 +36,6 @@ const (
 
 // Options holds the dependencies of a Service. All are required.
 type Options struct {
-	Session id.Session // of this run; it must not have begun yet
 	Members *cluster.Members
 	Quorum  *cluster.Quorum
 	Levels  *transport.Levels
@@ -56,37 +54,27 @@ type Service struct {
 
 // record is stored, because the machines of a household may never all be on together.
 type record struct {
-	// Sessions has that of the run which wrote the record, and the one before, in case that run ended early.
-	Sessions  []id.Session        `json:"sessions"`
 	Programs  map[id.Node]Program `json:"programs"`
 	Countdown countdown           `json:"countdown,omitzero"`
 }
 
 // New returns a Service with what earlier runs have found out.
-func New(opts Options) (*Service, error) {
-	previous, err := propose.LastSession(opts.Local)
-	if err != nil {
-		return nil, err
-	}
+func New(opts Options) *Service {
 	s := &Service{opts: opts}
-	_, err = opts.Local.ReadNote(noteName, &s.record)
+	_, err := opts.Local.ReadNote(noteName, &s.record)
 	if err != nil {
 		opts.Log.Warn("ignoring the saved versions of the other machines", "error", err)
 	}
-	// Release 0.3.1 does not keep the record. If it has run here since, the other members may have gone back too.
-	isCurrent := err == nil && slices.Contains(s.record.Sessions, previous)
-	if !isCurrent || s.record.Programs == nil {
+	if err != nil || s.record.Programs == nil {
 		s.record = record{Programs: make(map[id.Node]Program)}
 	}
-	s.record.Sessions = []id.Session{opts.Session, previous}
-	s.save()
 	s.setProgram(opts.Members.Self(), Program{Version: version.Version, MaxLevel: level.Max()})
-	return s, nil
+	return s
 }
 
 // Observe takes note of a member's heartbeat.
 func (s *Service) Observe(from id.Node, h peers.Heartbeat) {
-	s.setProgram(from, Program{Version: peers.DisplayText(h.Version), MaxLevel: h.MaxLevel.OrFloor()})
+	s.setProgram(from, Program{Version: peers.DisplayText(h.Version), MaxLevel: h.MaxLevel})
 }
 
 func (s *Service) setProgram(node id.Node, p Program) {

@@ -85,7 +85,6 @@ func (n *node) queued(e entry.ID) (q reconcile.Queued) {
 
 func (n *node) state() reconcile.State {
 	s := reconcile.State{Synced: n.synced, Remote: n.remote, Queued: n.queued, NewID: n.newID, Now: n.clock, Limit: 1000}
-	s.Doubts = func() bool { return true }
 	if n.sometimes() {
 		s.Limit = 1 + n.rand.IntN(3)
 	}

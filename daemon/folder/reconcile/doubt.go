@@ -24,7 +24,7 @@ func (p *localPlanner) doubt(at *site, st vfs.Stat) {
 		return
 	}
 	at.new.Unchecked = false
-	if p.Doubts == nil || !p.Doubts() {
+	if p.Guest { // A guest cannot suspend the owner's shares.
 		return
 	}
 	switch {

@@ -172,8 +172,6 @@ type Policy struct {
 
 	// Guest is true if the folder is another person's. Modes are then not synced.
 	Guest bool
-	// Doubts, if set, reports whether changes may be marked as entry.Change.Doubtful.
-	Doubts func() bool
 	// Withholding requires Includes to be set.
 	Withholding Withholding
 	// NewGate, if set, is called once for each local plan.

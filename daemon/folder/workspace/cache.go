@@ -101,23 +101,13 @@ func (w *Workspace) PacksOnArrival(bytes int64) bool {
 		return false
 	}
 	// Such an import is judged when it has arrived, because more may be on its way than is committed yet.
-	if w.isHousehold() && w.isRoomInDoubt(w.Chunks.Imports().Incoming()) {
+	if w.isRoomInDoubt(w.Chunks.Imports().Incoming()) {
 		return false
 	}
-	if !w.AdmitImport(bytes) {
+	if !w.Chunks.Imports().Admit(bytes) {
 		return false
 	}
 	return bytes <= w.Chunks.Space().Spare/2 && failpoint.Hit("keeper/arrival") == nil
-}
-
-// AdmitImport is chunks.Imports.Admit, at the levels that have that rule.
-func (w *Workspace) AdmitImport(bytes int64) bool {
-	return !w.isHousehold() || w.Chunks.Imports().Admit(bytes)
-}
-
-// ImportFits is the same for chunks.Imports.Fits.
-func (w *Workspace) ImportFits(bytes int64) bool {
-	return !w.isHousehold() || w.Chunks.Imports().Fits(bytes)
 }
 
 // IsEdited reports whether the file had other content before version c. If earlier versions were

@@ -25,7 +25,7 @@ const (
 // AwaitsImport reports whether an import is still being committed, and room for it is in doubt. Its size is not
 // known yet, so a copy of its first files might take the room of its last ones.
 func (w *Workspace) AwaitsImport() bool {
-	if !w.isHousehold() || w.CanReflink() {
+	if w.CanReflink() {
 		return false
 	}
 	v := w.Machine.View()

@@ -12,10 +12,8 @@ const MinReflink = 1 << 20
 
 // Reflinks reports whether a file of the given size is stored as a clone, which takes no room.
 func (w *Workspace) Reflinks(size int64) bool {
-	return size >= MinReflink && w.isHousehold() && w.CanReflink()
+	return size >= MinReflink && w.CanReflink()
 }
-
-func (w *Workspace) isHousehold() bool { return w.Household != nil && w.Household() }
 
 // CanReflink reports whether the folder's files can share their blocks with the chunk store's clones. It
 // probes the disks until it has a definite answer, and is false while the folder is absent.

@@ -52,8 +52,6 @@ type Workspace struct {
 	Online    func(id.Node) bool
 	// IsKeeper, if set, reports whether this node stores the folder's whole history.
 	IsKeeper func() bool
-	// Household, if set, reports whether the node works at level.Household or above.
-	Household func() bool
 	// HeldBack, if set, reports whether a checkpoint keeps the folder's history on this node.
 	HeldBack func() bool
 	// SharedAttrs has the optional attributes that the folder syncs. Privileged is true if this node

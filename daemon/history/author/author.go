@@ -16,7 +16,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -73,17 +72,6 @@ func (a Source) HasAppended(f id.Folder) (bool, error) { return a.proposer.HasAp
 // Append durably queues a save as the drive does, which needs neither a quorum nor an engine.
 func (a Source) Append(f id.Folder, changes []entry.Change) error {
 	return a.proposer.AppendDurably(f, changes)
-}
-
-// CanDoubt reports whether the cluster's level has entry.Change.Doubtful.
-func (a Source) CanDoubt() bool { return a.proposer.Level() >= level.Witness }
-
-// Doubt queues changes that have no effect but to be entry.Change.Doubtful. It does nothing unless CanDoubt.
-func (a Source) Doubt(f id.Folder, changes []entry.Change) error {
-	if !a.CanDoubt() {
-		return nil
-	}
-	return a.Append(f, changes)
 }
 
 // engineAuthor is the author of a folder that this node syncs.

@@ -53,7 +53,7 @@ func (s *Service) suspendSharesOf(
 // workingSharesOf names the logins and links that a suspension of the stand-ins will stop.
 func (s *Service) workingSharesOf(v *meta.View, f meta.Folder, entries standIns) ([]api.ShareName, error) {
 	isOwner := s.delegate == nil // A device must not learn of other shares.
-	if !isOwner || !s.authors.CanDoubt() {
+	if !isOwner {
 		return nil, nil
 	}
 	shares, err := v.Shares().All()
@@ -91,7 +91,7 @@ func (s *Service) queueSuspension(v *meta.View, f meta.Folder, entries standIns)
 		return err
 	}
 	for part := range slices.Chunk(changes, maxDoubts) {
-		if err := s.authors.Doubt(f.ID, part); err != nil {
+		if err := s.authors.Append(f.ID, part); err != nil {
 			return fmt.Errorf("suspend the shares of replaced directories: %w", err)
 		}
 	}

@@ -20,7 +20,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/fileops"
-	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 // FileName is the name of the file in a node's home directory.
@@ -114,9 +113,8 @@ type Value struct {
 	IsDefault bool
 	// Hidden is true for a key that `public on` manages. Lists for people leave it out.
 	Hidden bool
-	// AtOnce is true if a change needs no restart. Since is the level that it needs, or zero.
+	// AtOnce is true if a change needs no restart.
 	AtOnce bool
-	Since  level.Level
 	// JSONKey and JSON are the name and the value for programs. Durations are in seconds.
 	JSONKey string
 	JSON    any
@@ -132,7 +130,6 @@ func (c Config) Values() []Value {
 		value.IsDefault = s.field.equals(defaultSettings[i].field)
 		value.Hidden = s.hidden
 		value.AtOnce = s.atOnce
-		value.Since = s.since
 		all = append(all, value)
 	}
 	return all

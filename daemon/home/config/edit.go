@@ -16,7 +16,6 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/usertext"
 )
 
@@ -25,8 +24,6 @@ type Change struct {
 	key string
 	// assignment is the line that sets the value. It is empty for the default.
 	assignment string
-	// Level is the lowest level at which the change may be stored.
-	Level level.Level
 }
 
 // Unset returns the change that gives key its default. It also removes a misspelled key.
@@ -54,7 +51,7 @@ func Set(key string, words ...string) (Change, error) {
 	if described.IsDefault {
 		return Unset(key), nil
 	}
-	return Change{key: key, assignment: key + " = " + literal, Level: s.since}, nil
+	return Change{key: key, assignment: key + " = " + literal}, nil
 }
 
 // bareValue matches the booleans and numbers that need no quotes.

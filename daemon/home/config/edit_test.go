@@ -5,11 +5,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"runtime"
-	"slices"
-	"strings"
 	"testing"
-
-	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 func mustSet(t *testing.T, key string, words ...string) Change {
@@ -93,17 +89,5 @@ func TestEditKeepsLinkAndMode(t *testing.T) {
 	}
 	if info, err := os.Stat(target); err != nil || info.Mode() != 0o640 {
 		t.Errorf("the target is %v, %v", info, err)
-	}
-}
-
-func TestNewKeysNeedALevel(t *testing.T) {
-	t.Parallel()
-	atFloor := strings.Fields(`name listen advertise mdns port_mapping limit_up limit_down log_level log_format
-		scan_interval scrub_days scrub_rate free_space_reserve cache_size erase_delay ui_listen ui_url webdav_listen
-		webdav_cert webdav_key webdav_url webdav_proxy metrics_listen notify_command notify_timeout`)
-	for _, value := range Default().Values() {
-		if !slices.Contains(atFloor, value.Key) && value.Since <= level.Floor {
-			t.Errorf("setting %s would keep release 0.3.1 from starting", value.Key)
-		}
 	}
 }

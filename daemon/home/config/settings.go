@@ -4,7 +4,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -78,8 +77,6 @@ type setting struct {
 	atOnce bool
 	// hidden is true for the keys in which `public on` stores its flags. They work, but are never suggested.
 	hidden bool
-	// since is the level that introduces the key, if that is above the floor. Older releases reject it.
-	since level.Level
 	// effect is the comment in the sample. It starts with a newline, and its lines have at most 78
 	// characters. It is empty if the comment of the previous setting covers this one.
 	effect string
@@ -147,7 +144,7 @@ Upload and download limits for all folders combined, such as "500 KiB/s",
 		},
 		{
 			key: "pause_on_metered", field: bind(&c.PauseOnMetered, enumType("auto", "true", "false")),
-			defaultValue: "auto", atOnce: true, since: level.Desktop,
+			defaultValue: "auto", atOnce: true,
 			effect: `
 Whether to pause while NetworkManager says that the connection is metered, as
 a phone's hotspot is: true, false or "auto". With "auto", a machine pauses
@@ -243,7 +240,7 @@ The address on which to serve Prometheus /metrics and /healthz, such as
 		},
 		{
 			key: "notifications", field: bind(&c.Notifications, boolType()),
-			defaultValue: true, atOnce: true, since: level.Desktop,
+			defaultValue: true, atOnce: true,
 			effect: `
 Whether to show a notification when something needs your attention, if this
 machine has a desktop.`,

@@ -36,11 +36,11 @@ const (
 // content must stay the same while the node is idle.
 type Heartbeat struct {
 	Node id.Node `json:"node,omitzero"` // set by the receiver, from the connection's key
-	// Format is 0 if the sender is too old to know Learner, Base and FolderState.Awaited.
+	// Format is heartbeatFormat, so 0 means that no heartbeat has arrived.
 	Format int `json:"format,omitempty"`
 	// Version is the sender's program version.
 	Version string `json:"version,omitempty"`
-	// MaxLevel is the highest level that the sender's program supports, or zero for level.Floor.
+	// MaxLevel is the highest level that the sender's program supports.
 	MaxLevel level.Level `json:"max_level,omitempty"`
 	// Uptime is the share of recent weeks in which the sender was available, in percent.
 	Uptime int `json:"uptime,omitempty"`
@@ -96,8 +96,7 @@ type Lineage struct {
 	Mark      raftnode.Mark `json:"mark"`
 	// Entry is a committed entry of the sender's log.
 	Entry raftlog.Entry `json:"entry"`
-	// OnlyVoter is the only voter in the sender's log, or zero if there are several. Programs that do not
-	// support level.Witness leave it out.
+	// OnlyVoter is the only voter in the sender's log, or zero if there are several.
 	OnlyVoter id.Node `json:"only_voter,omitzero"`
 	// Of is the receiver's session as known to the sender, or zero. The flags describe that
 	// session. Old means that it started with less state than an earlier session had, Ended

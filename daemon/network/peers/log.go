@@ -34,7 +34,6 @@ func (q *Requests) FetchLog(ctx context.Context, node id.Node, request []byte) (
 }
 
 // FetchState is like FetchLog for a peer's whole replicated state, even if its log has diverged from this node's.
-// It needs level.Witness.
 func (q *Requests) FetchState(ctx context.Context, node id.Node) (io.ReadCloser, error) {
 	return q.fetchStream(ctx, node, statePath, nil)
 }

@@ -19,7 +19,6 @@ import (
 const (
 	// servingPerMember limits the concurrent requests from one peer. A well-behaved peer makes
 	// about nine, or seventeen from far away, plus retries, and 32 proposals for its mounts.
-	// Releases before level.Desktop serve 32 in all.
 	servingPerMember = 64
 	// bodiesPerMember limits the total size in bytes of one peer's buffered request bodies.
 	// Further requests wait.

@@ -12,7 +12,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 const (
@@ -28,7 +27,7 @@ type announcement struct {
 	Addresses []string  `json:"addresses"`
 	Neighbors []id.Node `json:"neighbors,omitempty"`
 	// Responsive counts the members that answer the sender. Its purpose is to cause an announcement when one falls
-	// silent. It is left out below level.Desktop.
+	// silent.
 	Responsive int `json:"responsive,omitempty"`
 	// Statements is the result of Proofs.Issue for the peer. It is left out unless it has changed.
 	Statements []byte `json:"statements,omitempty"`
@@ -54,9 +53,7 @@ func (t *Transport) sendAnnouncements(s *session) error {
 		if s.direct() {
 			a.Neighbors = t.links.neighbors()
 		}
-		if s.conn.level >= level.Desktop {
-			a.Responsive = t.links.countResponsive()
-		}
+		a.Responsive = t.links.countResponsive()
 		line, err := json.Marshal(a)
 		if err != nil {
 			return err

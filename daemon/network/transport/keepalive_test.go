@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
@@ -20,9 +19,9 @@ type cable struct {
 }
 
 // idleCable returns a cable that has been unused for a while, and has just carried a ping.
-func idleCable(ctx context.Context, l level.Level) *cable {
+func idleCable(ctx context.Context) *cable {
 	c := &cable{}
-	s := &session{conn: &Conn{level: l}}
+	s := &session{}
 	for i := range c.ends {
 		c.ends[i] = &keepAlive{
 			frames: newFrameConn(nil), outbound: i == 0, mayRest: s.mayRest, nudged: make(chan struct{}, 1),
@@ -53,28 +52,25 @@ func (c *cable) ping() {
 	}
 }
 
-// A session that never rests also has the pings with which the side that accepted it measures round trips.
 func TestIdlePingsPerHour(t *testing.T) {
-	for l, want := range map[level.Level]int64{level.Floor: 1200 + 120, level.Desktop: 171} {
-		synctest.Test(t, func(t *testing.T) {
-			c := idleCable(t.Context(), l)
-			time.Sleep(time.Hour + time.Second)
-			if got := c.pings.Load(); got != want {
-				t.Errorf("%d pings at level %d, want %d", got, l, want)
-			}
-			c.cut.Store(true)
-			time.Sleep(30 * time.Second)
-			if !c.ended[0].Load() || !c.ended[1].Load() {
-				t.Errorf("a dead session survives at level %d", l)
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := idleCable(t.Context())
+		time.Sleep(time.Hour + time.Second)
+		if got := c.pings.Load(); got != 171 {
+			t.Errorf("%d pings, want 171", got)
+		}
+		c.cut.Store(true)
+		time.Sleep(30 * time.Second)
+		if !c.ended[0].Load() || !c.ended[1].Load() {
+			t.Error("a dead session survives")
+		}
+	})
 }
 
 func TestWorkProbesARestingSession(t *testing.T) {
 	for side := range 2 {
 		synctest.Test(t, func(t *testing.T) {
-			c := idleCable(t.Context(), level.Desktop)
+			c := idleCable(t.Context())
 			k := c.ends[side]
 			c.cut.Store(true)
 			time.Sleep(10 * time.Second)
@@ -117,8 +113,7 @@ func TestRelayedSessionsRestUntilConfirmed(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	_, a, b, relay := startRelayed(t)
-	must(t, relay.Levels.Raise(level.Desktop))
-	eventually(t, "a session at the new level", func() bool {
+	eventually(t, "a session that may rest", func() bool {
 		s := a.links.session(b.Self())
 		return s != nil && s.mayRest()
 	})

@@ -16,8 +16,7 @@ import (
 
 // A certificate states its node's level.Range as two organizational units.
 const (
-	// minLevelPrefix precedes the node's present level. Release 0.3.1 reads only this unit, and refuses any
-	// number but its own.
+	// minLevelPrefix precedes the node's present level.
 	minLevelPrefix = "rules "
 	maxLevelPrefix = "max-level "
 	// unstatedLevel is that of release 0.2.0, whose certificates have neither unit.

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 const (
@@ -146,9 +145,9 @@ func (s *session) attach(c *Conn) error {
 	return nil
 }
 
-// mayRest reports whether the session may ping rarely while its streams are unused. Earlier releases expect to
-// hear something every few seconds, and bulk connections rely on the session to notice a dead peer.
-func (s *session) mayRest() bool { return s.conn.level >= level.Desktop && s.bulk.Load() == 0 }
+// mayRest reports whether the session may ping rarely while its streams are unused. Bulk connections rely on
+// the session to notice a dead peer.
+func (s *session) mayRest() bool { return s.bulk.Load() == 0 }
 
 // noteUse makes the data on c keep the session awake, if c is a stream. A session that is relayed through c
 // looks after itself, and its pings are not work.

@@ -23,7 +23,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
 	"github.com/lockstep-sync/lockstep/daemon/web/site"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -89,7 +88,7 @@ func (s *Service) Add(ctx context.Context, r api.ShareAddRequest) (api.ShareInvi
 // invite implements Add for a guest that runs Lockstep and syncs the folder, as opposed to a WebDAV login.
 func (s *Service) invite(ctx context.Context, action string, r api.ShareAddRequest) (api.ShareInvitation, error) {
 	var none api.ShareInvitation
-	name, label, err := s.names(action, r.Name)
+	name, label, err := shareNames(action, r.Name)
 	if err != nil {
 		return none, err
 	}
@@ -146,16 +145,15 @@ func (s *Service) invite(ctx context.Context, action string, r api.ShareAddReque
 	return invitation, nil
 }
 
-// names derives a new share's plain name from the name that the user has written, and returns the written form as the
-// label to display. The label is empty if it equals the plain name. It is also empty while some machines run a release
-// that cannot store labels, since a share works just as well without one.
-func (s *Service) names(action, written string) (name, label string, _ error) {
+// shareNames derives a new share's plain name from the name that the user has written, and returns the written form as the
+// label to display. The label is empty if it equals the plain name.
+func shareNames(action, written string) (name, label string, _ error) {
 	if err := sharename.Check(written); err != nil {
 		return "", "", reason.Errorf(reason.InvalidRequest(), "%s: invalid %w", action, err)
 	}
 	name = sharename.Plain(written)
 	label = strings.TrimSpace(written)
-	if label == name || s.opts.Proposer.Level() < level.Devices {
+	if label == name {
 		return name, "", nil
 	}
 	return name, label, nil
@@ -287,7 +285,7 @@ func (s *Service) list(matches func(cluster.NamedShare) bool) (api.Shares, error
 	if served {
 		out.Serving = best.Describe()
 	} else {
-		out.Warn(s.noSite())
+		out.Warn(reason.GatewayOff())
 	}
 	shares, err := s.current()
 	for _, share := range shares {
@@ -412,7 +410,7 @@ func (s *Service) unserved(kind command.ShareKind) []api.SiteWarning {
 	case len(sites) > 0:
 		notes.Warn(reason.SiteOffline(sites[0].Machine))
 	case kind == command.ShareLogin, kind == command.ShareLink:
-		notes.Warn(s.noSite())
+		notes.Warn(reason.GatewayOff())
 	default:
 		notes.Warn(reason.DevicesUnserved())
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
 	"github.com/lockstep-sync/lockstep/daemon/web/site"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -21,9 +20,6 @@ import (
 // AddDevice handles api.OpDeviceAdd.
 func (s *Service) AddDevice(ctx context.Context, r api.DeviceAddRequest) (none api.Pairing, _ error) {
 	const action = "add device"
-	if s.opts.Proposer.Level() < level.Devices {
-		return none, reason.Errorf(reason.UpgradeUnfinished(), "%s: the upgrade of your machines is not finished", action)
-	}
 	switch {
 	case r.Person == "" && r.App:
 		return none, reason.Errorf(reason.InvalidRequest(), "%s: an app needs a person, whose folders it gets", action)
@@ -200,7 +196,7 @@ func (s *Service) pairingSite(action string) (site.Site, error) {
 func (s *Service) deviceCommand(action string, r api.DeviceAddRequest, code string) (cmd command.ShareCmd, err error) {
 	cmd = command.ShareCmd{Op: command.DeviceAdd, Kind: command.ShareDevice, Invitation: hashCode(code)}
 	rand.Read(cmd.ID[:]) // never fails: crypto/rand aborts the process instead
-	if cmd.Name, cmd.Label, err = s.names(action, r.Name); err != nil {
+	if cmd.Name, cmd.Label, err = shareNames(action, r.Name); err != nil {
 		return cmd, err
 	}
 	if len(r.Folders) == 0 {

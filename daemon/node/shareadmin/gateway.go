@@ -13,7 +13,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/linkroot"
 	"github.com/lockstep-sync/lockstep/daemon/web/site"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -32,15 +31,6 @@ var kinds = map[command.ShareKind]api.ShareKind{
 // randomText returns 26 characters of lower-case base32, which have 130 random bits.
 func randomText() string { return strings.ToLower(rand.Text()) }
 
-// noSite returns the explanation for finding no site, that is, no machine that serves links and logins.
-func (s *Service) noSite() *reason.Reason {
-	// At this level, machines cannot announce their sites, so another machine may be serving without this one knowing.
-	if s.opts.Proposer.Level() < level.Reach {
-		return reason.GatewayUnknown()
-	}
-	return reason.GatewayOff()
-}
-
 // chooseSite returns the site (a machine that serves links and logins) whose URL a new link or login should use. It
 // first catches up with the leader, because another machine may just have begun to serve.
 func (s *Service) chooseSite(ctx context.Context) (site.Site, error) {
@@ -52,7 +42,7 @@ func (s *Service) chooseSite(ctx context.Context) (site.Site, error) {
 		return site.Site{}, err
 	}
 	if !found {
-		cause := s.noSite()
+		cause := reason.GatewayOff()
 		return site.Site{}, reason.Because(cause, cause)
 	}
 	return best, nil
@@ -104,7 +94,7 @@ func (s *Service) addLogin(ctx context.Context, r api.ShareAddRequest) (api.Shar
 		Kind: command.ShareLogin, Root: root.ID, Write: r.Write || r.UploadOnly, UploadOnly: r.UploadOnly,
 		AllowHooks: r.AllowHooks, Quota: r.Quota, Expires: r.Expires,
 	}
-	if cmd.Name, cmd.Label, err = s.names(action, r.Name); err != nil {
+	if cmd.Name, cmd.Label, err = shareNames(action, r.Name); err != nil {
 		return none, err
 	}
 	content, err := s.contentOf(folder, root, cmd)
@@ -265,7 +255,7 @@ func (s *Service) linkNames(action, written string, maker command.ShareID) (name
 	if written == "" {
 		return generated, "", nil
 	}
-	name, label, err = s.names(action, written)
+	name, label, err = shareNames(action, written)
 	if err != nil {
 		return "", "", err
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -74,12 +73,9 @@ func (p People) Add(ctx context.Context, r api.PersonAddRequest) (none api.Added
 
 // plan checks a request, and returns the command that adds the person. Its Folder is zero if they need a new one.
 func (p People) plan(ctx context.Context, action string, r api.PersonAddRequest) (cmd command.ShareCmd, err error) {
-	if p.opts.Proposer.Level() < level.People {
-		return cmd, reason.Errorf(reason.UpgradeUnfinished(), "%s: the upgrade of your machines is not finished", action)
-	}
 	cmd = command.ShareCmd{Op: command.PersonAdd, Kind: command.SharePerson, Limit: r.Limit}
 	rand.Read(cmd.ID[:]) // never fails: crypto/rand aborts the process instead
-	if cmd.Name, cmd.Label, err = p.shares.names(action, r.Name); err != nil {
+	if cmd.Name, cmd.Label, err = shareNames(action, r.Name); err != nil {
 		return cmd, err
 	}
 	if len(cmd.Name) > maxPersonName {

@@ -58,7 +58,7 @@ func (r Resender) Restored(ctx context.Context, _ api.RestoredRequest) (restored
 			restored.Apps++
 		}
 	}
-	if restored.Apps == 0 { // The cluster may not even be at the level that has the command.
+	if restored.Apps == 0 {
 		return restored, nil
 	}
 	// Renew at once, because the search can take minutes, and an app that syncs before the renewal deletes files.

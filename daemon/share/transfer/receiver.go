@@ -19,7 +19,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -379,7 +378,7 @@ func (r *Receiver) propose(ctx context.Context, g *guest, cmd command.GuestCommi
 		return err
 	}
 	cmd.CheckNames = true
-	cmd.CheckPaths = r.opts.Proposer.Level() >= level.Witness
+	cmd.CheckPaths = true
 	sequence, err := r.opts.Proposer.Submit(ctx, cmd)
 	if err != nil {
 		return err

@@ -41,11 +41,6 @@ type adviser struct {
 	self        id.Node
 	name        func(id.Node) string
 	replication meta.Replication
-	// afterUpgrade is how this machine would describe its disk once the cluster has been upgraded to level.Household.
-	// It is nil if the cluster is already at that level.
-	afterUpgrade *command.Disk
-	// largeFiles is true if the average file is large enough for a reflink.
-	largeFiles bool
 	// spare is how many bytes can be written before the disk counts as low; see chunks.Space. diskFull is true if the
 	// folder's incoming files wait for room.
 	spare    int64
@@ -149,31 +144,11 @@ func (a adviser) aboutCopy() *reason.Reason {
 		}
 	}
 	r.Auto = true
-	if a.afterUpgrade != nil {
-		return a.aboutUpgrade(r)
-	}
 	if others := a.successors(r); others != nil {
 		return reason.SpaceCopyAuto(others)
 	}
 	if server, ok := a.possibleServer(r); ok {
 		return reason.SpaceCopyServer(a.name(server))
-	}
-	return reason.SpaceCopy()
-}
-
-func (a adviser) aboutUpgrade(r meta.Replication) *reason.Reason {
-	if a.afterUpgrade.Reflinks && a.largeFiles {
-		return reason.SpaceCopyReflink()
-	}
-	// Before the upgrade, the other machines do not report their disks. Assume that theirs are like this machine's.
-	for _, k := range r.Keepers {
-		if !k.IsBackup() {
-			k.Disk = *a.afterUpgrade
-			r = with(r, k)
-		}
-	}
-	if _, ok := a.possibleServer(r); ok {
-		return reason.SpaceCopyUpgrade()
 	}
 	return reason.SpaceCopy()
 }

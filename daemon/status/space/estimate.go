@@ -17,7 +17,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/manager/movein"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -33,7 +32,6 @@ type Estimator struct {
 	Quorum  *cluster.Quorum
 	Folders *manager.Registry
 	Chunks  *chunks.Store
-	Level   func() level.Level
 	// CheckRoot refuses a directory that cannot be added, without walking it.
 	CheckRoot func(root string) error
 }
@@ -72,7 +70,6 @@ func (e *Estimator) Estimate(ctx context.Context, r api.FolderAddRequest) (out a
 		}
 	}
 	p := plan{adviser: adviser{self: e.Members.Self(), name: e.Members.Name}, partial: only != nil}
-	p.household = e.Level() >= level.Household
 	if p.replication, err = e.readFolder(ctx, name, &files); err != nil {
 		return out, err
 	}
@@ -91,7 +88,7 @@ func (e *Estimator) Estimate(ctx context.Context, r api.FolderAddRequest) (out a
 	if p.room, err = e.Chunks.Prospect(free, total, p.download); err != nil {
 		return out, err
 	}
-	p.reflinks = p.household && e.canReflink(&files, p.room.SameDisk)
+	p.reflinks = e.canReflink(&files, p.room.SameDisk)
 	out = p.estimate()
 	out.Warnings = warningsAbout(ctx, string(r.Path))
 	return out, nil
@@ -148,7 +145,7 @@ func (e *Estimator) readFolder(ctx context.Context, name string, files *survey) 
 // newFolder predicts which machines will offer to store the history of a new folder. It assumes that every server does,
 // and has room.
 func (e *Estimator) newFolder() meta.Replication {
-	r := meta.Replication{Copies: meta.DefaultCopies, Auto: e.Level() >= level.Household}
+	r := meta.Replication{Copies: meta.DefaultCopies, Auto: true}
 	for _, m := range e.Members.Records() {
 		if m.Server {
 			r.Servers = append(r.Servers, m.ID)
@@ -194,7 +191,7 @@ type plan struct {
 	added           int64 // the part of current that is new to the folder
 	room            chunks.Prospect
 
-	household, reflinks, partial bool
+	reflinks, partial bool
 }
 
 func (p plan) estimate() api.FolderEstimate {
@@ -202,10 +199,7 @@ func (p plan) estimate() api.FolderEstimate {
 	if p.reflinks && !p.partial {
 		history = p.current.small + p.older
 	}
-	historyRoom := p.room.History
-	if p.household {
-		historyRoom = p.room.Import
-	}
+	historyRoom := p.room.Import
 	out := api.FolderEstimate{Download: p.download, Room: p.room.Files, FilesFit: p.download <= p.room.Files}
 	others := p.otherKeepers(history <= historyRoom)
 	alreadyStored := p.replication.Head > 0 && p.replication.Keeper(p.self).Complete() == p.replication.Head
@@ -263,9 +257,7 @@ func (p plan) otherKeepers(fits bool) []string {
 	own.ID = p.self
 	own.Writer = p.self
 	own.Offer = command.OfferAuto
-	if p.household {
-		own.Disk = keeper.PredictDisk(p.room.HistoryDisk, p.current.all, p.reflinks)
-		own.Fits = fits
-	}
+	own.Disk = keeper.PredictDisk(p.room.HistoryDisk, p.current.all, p.reflinks)
+	own.Fits = fits
 	return p.successors(with(p.replication, own))
 }

@@ -16,13 +16,10 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
-	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
-	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -35,7 +32,6 @@ type Reporter struct {
 	Folders *manager.Registry
 	Peers   *peers.Presence
 	Chunks  *chunks.Store
-	Level   func() level.Level
 	// UploadBytes returns how many bytes have arrived of the uploads that are not complete.
 	UploadBytes func() int64
 	// UploadSenders says who is sending the uploads that are not complete.
@@ -183,16 +179,6 @@ func (r *Reporter) advise(v *meta.View, folder meta.Folder, used api.FolderSpace
 	})
 	a.crowded = r.isCrowded(f)
 	a.isPrivate = r.Folders.IsPrivate(folder)
-	if r.Level() < level.Household {
-		totals, err := v.In(f).Totals()
-		if err != nil {
-			return nil, err
-		}
-		engine := r.Folders.Engine(f)
-		reflinks := engine != nil && engine.CanReflink()
-		a.afterUpgrade = new(keeper.PredictDisk(r.Chunks.For(f).Capacity().Total, used.Working, reflinks))
-		a.largeFiles = totals.Bytes >= totals.Files*workspace.MinReflink
-	}
 	return a.advise(used), nil
 }
 

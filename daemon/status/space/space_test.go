@@ -73,15 +73,6 @@ func TestAdviceOffersOnlyWhatHelps(t *testing.T) {
 		r.Auto = true
 		r.Keepers[0].Offer = command.OfferFull
 	})
-	for disk, want := range map[command.Disk]reason.Code{
-		{}: reason.SpaceCopy.Code(), {Costly: true}: reason.SpaceCopyUpgrade.Code(), {Reflinks: true}: reason.SpaceCopyReflink.Code(),
-	} {
-		check("before the upgrade", want, func(a *adviser, r state) {
-			r.Servers = nil
-			a.afterUpgrade = &disk
-			a.largeFiles = true
-		})
-	}
 	edited := api.FolderSpace{Local: 50 * mib, Reflinked: 50 * mib, StoredOlder: 90 * mib}
 	checkCodes(t, "mostly old", besideServer().advise(edited), reason.SpaceReflinked.Code(), reason.SpaceOlder.Code())
 }
@@ -89,7 +80,7 @@ func TestAdviceOffersOnlyWhatHelps(t *testing.T) {
 func TestEstimate(t *testing.T) {
 	check := func(name string, change func(*plan), history int64, want ...reason.Code) {
 		t.Helper()
-		p := plan{adviser: besideServer(), current: sizes{100 * mib, mib}, download: 100 * mib, household: true}
+		p := plan{adviser: besideServer(), current: sizes{100 * mib, mib}, download: 100 * mib}
 		p.replication.Keepers = p.replication.Keepers[1:]
 		p.room = chunks.Prospect{Files: 500 * mib, History: 300 * mib, Import: 200 * mib, HistoryDisk: 1000 * mib}
 		p.room.Spare = 200 * mib

@@ -19,7 +19,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/fileops"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -184,8 +183,6 @@ func (s *Service) chooseOnlyCopy(c *Config, choice *bool, old *backup) error {
 		return reason.Errorf(reason.InvalidRequest(), "a disk that may be unplugged cannot hold the only copy")
 	case !s.opts.Members.IsServer(s.self):
 		return reason.Errorf(reason.InvalidRequest(), "only a server can leave its folders to a backup; make this machine a server first")
-	case s.opts.Proposer.Level() < level.People:
-		return reason.Errorf(reason.UpgradeUnfinished(), "a backup can hold the only copy when the upgrade of your machines is finished")
 	}
 	return nil
 }
@@ -244,10 +241,6 @@ func (s *Service) add(
 
 // checkLocation returns the reason why c cannot be used on this machine.
 func (s *Service) checkLocation(c Config) error {
-	if backend.KindOf(c.URL) != backend.S3 && s.opts.Proposer.Level() < level.Household {
-		return reason.Errorf(reason.UpgradeUnfinished(),
-			"this kind of backup is new, and starts when the upgrade of your machines is finished")
-	}
 	if !c.isDirectory() {
 		return nil
 	}

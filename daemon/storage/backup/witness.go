@@ -10,7 +10,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -68,9 +67,6 @@ func (s *Service) Ahead() (names []string) {
 
 // signSnapshot implements repository.Options.Sign.
 func (s *Service) signSnapshot(rows id.Digest) []byte {
-	if s.opts.Proposer.Level() < level.Witness {
-		return nil
-	}
 	return s.opts.Identity.Sign(transport.DomainBackup, s.opts.Cluster, rows[:])
 }
 

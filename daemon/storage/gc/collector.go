@@ -68,8 +68,6 @@ type Options struct {
 	AwaitPrunedReads func(context.Context) error
 	// CacheSize limits the bytes that are stored for folders of which this node is not a keeper.
 	CacheSize int64
-	// Household, if set, reports whether the node works at level.Household or above.
-	Household func() bool
 }
 
 // Collector frees unreferenced chunks. It is safe for concurrent use; the chunk
@@ -128,7 +126,7 @@ func New(o Options) *Collector {
 		room:        roomMaker{requests: make(chan chan bool), stopped: make(chan struct{})},
 		undo: undoCopies{
 			self: o.Members.Self(), machine: o.Machine, local: o.Local, chunks: o.Chunks, folders: o.Folders,
-			enabled: o.Household, budget: o.CacheSize / 2,
+			budget: o.CacheSize / 2,
 		},
 	}
 }

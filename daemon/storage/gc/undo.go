@@ -47,7 +47,6 @@ type undoCopies struct {
 	local   *local.DB
 	chunks  *chunks.Store
 	folders *manager.Registry
-	enabled func() bool // may be nil
 	// budget limits the total bytes of the undo copies. Evictions spare these copies, so the budget is well below
 	// the cache size that triggers an eviction. Otherwise the copies alone could keep triggering evictions.
 	budget int64
@@ -65,9 +64,6 @@ func (f undoFile) cost() int64 { return max(f.Size, minUndoCost) }
 // engines returns the folders that get undo copies: those that this node syncs without being their keeper, unless
 // their disk is low on space.
 func (u undoCopies) engines() map[id.Folder]*folder.Engine {
-	if u.enabled == nil || !u.enabled() {
-		return nil
-	}
 	v := u.machine.View()
 	defer v.Close()
 	engines := map[id.Folder]*folder.Engine{}

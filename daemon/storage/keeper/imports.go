@@ -43,15 +43,15 @@ type importGate struct {
 	machine *meta.StateMachine
 	chunks  *chunks.Store
 	folders *manager.Registry
-	// applies returns false for a backup, and while the cluster is below level.Household.
-	applies func() bool
+	// isLocal is false for a backup, which takes every import.
+	isLocal bool
 }
 
 // filter divides a batch, which must not be empty, into the versions to store and those to leave out.
 func (g importGate) filter(
 	ctx context.Context, f id.Folder, batch []meta.Content, v *verdict,
 ) (admitted []meta.Content, refused []command.Span, err error) {
-	if !g.applies() {
+	if !g.isLocal {
 		return batch, nil, nil
 	}
 	view := g.machine.View()

@@ -78,7 +78,7 @@ func New(o Options) *Service {
 	target := nodeTarget{chunks: o.Chunks, folders: o.Folders, puller: o.Objects}
 	s.node = newWorker(Config{ID: s.self, Target: target, Interval: nodeInterval}, o, s)
 	s.node.surveyor = &surveyor{
-		self: s.self, machine: o.Machine, chunks: o.Chunks, folders: o.Folders, level: o.Proposer.Level, log: o.Log,
+		self: s.self, machine: o.Machine, chunks: o.Chunks, folders: o.Folders, log: o.Log,
 	}
 	s.workers = map[id.Node]*worker{s.self: s.node}
 	return s

@@ -12,7 +12,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -23,13 +22,12 @@ type surveyor struct {
 	machine *meta.StateMachine
 	chunks  *chunks.Store
 	folders *manager.Registry
-	level   func() level.Level
 	log     *slog.Logger
 }
 
 // offer returns what this machine's record for the folder of j should say.
 func (s *surveyor) offer(ctx context.Context, j *job, o observation) (command.Offer, command.Disk) {
-	if s.level() < level.Household || o.folder.Removed || o.folder.IsMirror() {
+	if o.folder.Removed || o.folder.IsMirror() {
 		return o.offer, o.record.Disk
 	}
 	here := s.situation(j, o)
@@ -38,9 +36,6 @@ func (s *surveyor) offer(ctx context.Context, j *job, o observation) (command.Of
 
 // hasRoomAgain reports whether the history fits on this machine, which was replaced for lack of room.
 func (s *surveyor) hasRoomAgain(ctx context.Context, j *job, o observation) bool {
-	if s.level() < level.Household {
-		return true
-	}
 	here := s.situation(j, o)
 	j.comeback.retest(here, time.Now(), s.fitsIn(ctx, o.folder, here))
 	return j.comeback.fits

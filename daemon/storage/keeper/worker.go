@@ -16,7 +16,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -70,14 +69,13 @@ type source struct {
 
 func newWorker(c Config, o Options, shared coordinator) *worker {
 	local, _ := c.Target.(localTarget)
-	limitsImports := func() bool { return local != nil && o.Proposer.Level() >= level.Household }
 	return &worker{
 		Config:      c,
 		coordinator: shared,
 		feeder: &feeder{
 			target:  c.Target,
 			local:   local,
-			imports: importGate{machine: o.Machine, chunks: o.Chunks, folders: o.Folders, applies: limitsImports},
+			imports: importGate{machine: o.Machine, chunks: o.Chunks, folders: o.Folders, isLocal: local != nil},
 			machine: o.Machine,
 			folders: o.Folders,
 			peers:   o.Peers,

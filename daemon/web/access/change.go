@@ -343,8 +343,8 @@ func (c *committer) Allow(v *meta.View, changes []entry.Change) error {
 	})
 }
 
-// checkMoves refuses to move a directory that GuestPaths.MayMove refuses. Below level.Witness, the state machine
-// checks only a part of that.
+// checkMoves refuses to move a directory that GuestPaths.MayMove refuses. The state machine would refuse that too,
+// but without saying why.
 func (s *sight) checkMoves(changes []entry.Change) error {
 	for _, c := range changes {
 		movesDir := c.Old.Kind == entry.Dir && c.New.Exists() && c.Old.Location != c.New.Location

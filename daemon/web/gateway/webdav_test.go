@@ -346,7 +346,7 @@ func TestSyncingGoesOnWithoutTheListener(t *testing.T) {
 	m.address = "0.0.0.0:7420" // refused before it is opened
 	must(t, os.WriteFile(filepath.Join(m.root, "a"), nil, 0o644))
 	st := m.start("").status()
-	if state := st.Node.WebDAV; !state.Problem.Is(reason.WebDAVNotEncrypted) || !strings.Contains(state.Message, "lockstep public on") {
+	if state := st.Node.Public; !state.Problem.Is(reason.WebDAVNotEncrypted) || !strings.Contains(state.Message, "lockstep public on") {
 		t.Errorf("got %+v", state)
 	}
 	if st.Folders[0].Files != 1 {

@@ -205,12 +205,3 @@ func (s *Service) ownStatus() *api.PublicStatus {
 	status.Message = render.Text(serving, api.AudienceLimit(status.URL))
 	return status
 }
-
-// WebDAV returns the state of the listener in its former shape, or nil if there is none.
-func (s *Service) WebDAV() *api.WebDAVStatus {
-	own := s.ownStatus()
-	if own == nil {
-		return nil
-	}
-	return &api.WebDAVStatus{Listen: own.Listen, URL: own.URL, Problem: own.Problem, Message: own.Message}
-}

@@ -9,7 +9,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/slowclock"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -74,11 +73,8 @@ func Publishing[In, Out any](
 	}
 }
 
-// publish corrects the record if that is needed and the level allows it. Without a quorum, it waits until ctx is done.
+// publish corrects the record if that is needed. Without a quorum, it waits until ctx is done.
 func (p *Publisher) publish(ctx context.Context) error {
-	if p.Proposer.Level() < level.Reach {
-		return nil
-	}
 	url := p.Gateway.URL()
 	if api.AudienceOf(url) == api.AudienceMachine {
 		url = ""

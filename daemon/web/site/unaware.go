@@ -16,7 +16,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -37,7 +36,6 @@ type RevocationOptions struct {
 	Members  *cluster.Members
 	Quorum   *cluster.Quorum
 	Presence *peers.Presence
-	Level    func() level.Level
 	// Changed is called when the result of Notices may have changed.
 	Changed func()
 	Log     *slog.Logger
@@ -163,7 +161,6 @@ func hasSiteFor(members []command.NodeRecord, m command.NodeRecord, s meta.Share
 
 // servingAmong returns the other members that may serve any of the shares, by name.
 func (r *Revocations) servingAmong(members []command.NodeRecord, shares []meta.Share) (out []server) {
-	sitesAreUnknown := r.opts.Level() < level.Reach // Before that, no machine publishes its URL.
 	for _, m := range members {
 		mayServe := false
 		lasting := m.Server
@@ -174,7 +171,7 @@ func (r *Revocations) servingAmong(members []command.NodeRecord, shares []meta.S
 			if hasSiteFor(members, m, s) {
 				mayServe = true
 				lasting = true
-			} else if s.Kind == command.ShareWithGuest || sitesAreUnknown {
+			} else if s.Kind == command.ShareWithGuest {
 				mayServe = true
 			}
 		}

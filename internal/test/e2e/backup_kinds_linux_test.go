@@ -13,7 +13,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/s3test"
 	"github.com/lockstep-sync/lockstep/internal/test/sshtest"
@@ -254,17 +253,4 @@ func TestBackupDirectoryPlace(t *testing.T) {
 	if list := decode[[]api.Backup](t, k.run(a, "remote", "ls", "--json")); len(list) != 0 {
 		t.Errorf("remotes after the removal: %+v", list)
 	}
-}
-
-func TestOldReleaseDelaysNewBackups(t *testing.T) {
-	r := newReleaseTest(t, 3*time.Minute)
-	a := r.start(binary).Nodes[0]
-	dir := t.TempDir()
-	if r.oldLevel < level.Household { // Later releases know these kinds of backups, so nothing has to wait.
-		for _, location := range []string{dir, "sftp://me@127.0.0.1:1/backup"} {
-			checkFails(t, r.ctx, a, 1, []string{"upgrade finish"}, "remote", "add", "spare", location)
-		}
-		r.finish(a)
-	}
-	lockstep(t, r.ctx, a, 0, "remote", "add", "spare", dir)
 }

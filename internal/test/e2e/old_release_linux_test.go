@@ -16,16 +16,12 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
-// oldLevels has the highest level of each earlier release.
-var oldLevels = map[string]level.Level{"0.3.1": level.Floor, "0.4.0": level.Desktop, "0.4.1": level.Witness}
-
-// releaseTest runs a real earlier release together with this build. `.ci/soak upgrade` builds each such release, and
+// releaseTest runs the real last release together with this build. `.ci/soak upgrade` builds that release, and
 // runs the tests whose names start with TestOldRelease.
 type releaseTest struct {
-	t        *testing.T
-	ctx      context.Context
-	old      string      // the program of the earlier release
-	oldLevel level.Level // the level of a cluster that it has set up
+	t   *testing.T
+	ctx context.Context
+	old string // the program of the earlier release
 }
 
 func oldBinary(t *testing.T) string {
@@ -42,18 +38,7 @@ func newReleaseTest(t *testing.T, timeout time.Duration) releaseTest {
 	t.Helper()
 	old := oldBinary(t)
 	t.Parallel()
-	r := releaseTest{t: t, ctx: testContext(t, timeout), old: old}
-	out, err := runProgram(r.ctx, "", old, "version")
-	must(t, err)
-	for _, word := range strings.Fields(out) {
-		if known, ok := oldLevels[word]; ok {
-			r.oldLevel = known
-		}
-	}
-	if r.oldLevel == 0 {
-		t.Fatalf("%s is not a known release: %q", old, out)
-	}
-	return r
+	return releaseTest{t: t, ctx: testContext(t, timeout), old: old}
 }
 
 // eitherWay runs a test twice, with each release as the program of the given role.
@@ -153,7 +138,7 @@ func (r releaseTest) lead(c *harness.Cluster, n *harness.Node) {
 // finish raises the level on n, as soon as it has heard of enough upgraded voters.
 func (r releaseTest) finish(n *harness.Node) {
 	r.t.Helper()
-	r.checkLevel(r.oldLevel, n)
+	r.checkLevel(level.Floor, n)
 	waitOutput(r.t, r.ctx, n, 0, "finishing would", "upgrade", "finish", "--dry-run")
 	r.run(n, "upgrade", "finish", "--yes")
 	r.checkLevel(level.Latest, n)
@@ -197,7 +182,7 @@ func TestOldReleaseJoin(t *testing.T) {
 		c := r.start(program)
 		addFolder(r.t, r.ctx, r.join(c, "b", other))
 		r.checkSyncs("joined", c.Nodes...)
-		r.checkLevel(r.oldLevel, c.Nodes...)
+		r.checkLevel(level.Floor, c.Nodes...)
 		for _, n := range c.Nodes {
 			r.run(n, "wait", "--copies", "2")
 			r.run(n, "status", "--check")

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 )
 
@@ -18,26 +17,14 @@ func TestOldReleasePhone(t *testing.T) {
 	s := &theftScene{server: server, works: make(map[string]func() bool)}
 	writeFile(t, server.node, "plan.txt", []byte("ours"))
 	s.local = server.serveBehindProxy(theftOrigin)
-	pairPhone := func() siteUser {
-		phone := s.pair(decode[api.Pairing](t, r.run(server.node, "device", "add", "phone", "--write", folderName, "--json")))
-		s.linkWith(phone)
-		return phone
-	}
-	var phone siteUser
-	if r.oldLevel >= level.Devices {
-		r.run(server.node, "node", "set", server.node.Name, "server=true")
-		phone = pairPhone()
-	}
+	r.run(server.node, "machine", "set", server.node.Name, "server=true")
+	phone := s.pair(decode[api.Pairing](t, r.run(server.node, "device", "add", "phone", "--write", folderName, "--json")))
+	s.linkWith(phone)
 	for _, n := range c.Nodes {
 		r.install(n, binary)
 		must(t, harness.Until(r.ctx, "the phone and its link", s.allWork))
 	}
-	server.expectWords(1, "person add sam", "upgrade")
 	r.finish(server.node)
-	if r.oldLevel < level.Devices {
-		server.expectWords(0, "machine set "+server.node.Name+" server=true")
-		phone = pairPhone()
-	}
 
 	server.expectWords(0, "person add sam --write "+folderName)
 	s.addOn(server, "sam", "phone")

@@ -49,18 +49,18 @@ func TestOldRelease(t *testing.T) {
 		load.waitProgress()
 		r.useCommands(author, other, author.Name+"-under-"+leader.Name)
 	}
-	stage("one member is upgraded", r.oldLevel, func() {
+	stage("one member is upgraded", level.Floor, func() {
 		load.upgrade(a)
 		work(c, a, b)
 		work(a, a, b)
 	})
-	stage("the guest and a second member are upgraded", r.oldLevel, func() {
+	stage("the guest and a second member are upgraded", level.Floor, func() {
 		load.upgrade(guest)
 		load.upgrade(b)
 		work(b, c, a)
 		work(c, b, c)
 	})
-	stage("the last member is upgraded while it leads", r.oldLevel, func() {
+	stage("the last member is upgraded while it leads", level.Floor, func() {
 		r.lead(cluster, c)
 		load.upgrade(c)
 	})

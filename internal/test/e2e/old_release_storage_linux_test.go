@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"maps"
 	"os/exec"
 	"path/filepath"
 	"reflect"
@@ -9,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/s3test"
@@ -22,18 +20,13 @@ func TestOldReleaseRefusesHome(t *testing.T) {
 	r.install(guest, binary)
 	r.checkSyncs("before", owner, guest)
 	tooNew := "needs a newer version of Lockstep"
-	cannotInit := tooNew
-	if r.oldLevel == level.Floor { // Release 0.3.1 has other words.
-		tooNew = "upgrade Lockstep"
-		cannotInit = "is already set up"
-	}
 	for _, n := range []*harness.Node{guest, owner} {
 		r.finish(n)
 		must(t, n.Stop(r.ctx))
 		writeFile(t, n, "unsent by "+n.Name, []byte("kept"))
 		n.Binary = r.old
 		r.checkRefusesHome(n, tooNew, "doctor")
-		r.checkRefusesHome(n, cannotInit, "init")
+		r.checkRefusesHome(n, tooNew, "init")
 		r.checkRefusesHome(n, "is not running", "status")
 		r.checkRefusesHome(n, "is not running", "leave", "--yes")
 		r.checkRefusesHome(n, tooNew, "daemon")
@@ -48,19 +41,10 @@ func TestOldReleaseRefusesHome(t *testing.T) {
 // checkRefusesHome checks that a command fails with the message, and changes neither n's home nor its folder.
 func (r releaseTest) checkRefusesHome(n *harness.Node, message string, args ...string) {
 	r.t.Helper()
-	var exempt []string
-	if startsDaemon := args[0] == "daemon" || args[0] == "up"; startsDaemon {
-		exempt = r.touchedByOldDaemon(n)
-	}
 	root := filepath.Dir(n.Home)
 	files := func() harness.Tree {
 		tree, err := harness.Snapshot(root)
 		must(r.t, err)
-		for _, dir := range exempt {
-			maps.DeleteFunc(tree, func(path string, _ harness.Entry) bool {
-				return strings.HasPrefix(filepath.Join(root, path)+"/", dir+"/")
-			})
-		}
 		return tree
 	}
 
@@ -72,27 +56,6 @@ func (r releaseTest) checkRefusesHome(n *harness.Node, message string, args ...s
 	if diff := harness.Diff(before, files()); len(diff) > 0 {
 		r.t.Errorf("%q on %s changed files: %q", args, n.Name, diff)
 	}
-}
-
-// touchedByOldDaemon lists the directories that release 0.3.1 changes before it looks at the level. It removes
-// temporary files, and starts the nodes of accepted shares. That is harmless only while those are at its level.
-// Later releases must change nothing.
-func (r releaseTest) touchedByOldDaemon(n *harness.Node) []string {
-	r.t.Helper()
-	if r.oldLevel > level.Floor {
-		return nil
-	}
-	dirs := []string{home.Dir(n.Home).ScratchDir()}
-	shares, err := filepath.Glob(filepath.Join(n.Home, home.SharesDir, "*"))
-	must(r.t, err)
-	for _, share := range shares {
-		config, err := home.Dir(share).LoadConfig()
-		must(r.t, err)
-		if config.Level == level.Floor {
-			dirs = append(dirs, share, treePath(n, ".lockstep"))
-		}
-	}
-	return dirs
 }
 
 func TestOldReleaseBackup(t *testing.T) {
@@ -140,11 +103,11 @@ func TestOldReleaseBackup(t *testing.T) {
 	}
 
 	upload("by the new release")
-	checkRecovers(r.old, r.oldLevel, "--read-only")
-	checkRecovers(binary, r.oldLevel, "--read-only")
+	checkRecovers(r.old, level.Floor, "--read-only")
+	checkRecovers(binary, level.Floor, "--read-only")
 	r.install(a, r.old)
 	upload("by the old release")
-	checkRecovers(binary, r.oldLevel, "--read-only")
+	checkRecovers(binary, level.Floor, "--read-only")
 
 	r.install(a, binary)
 	r.finish(a)

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,9 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/s3test"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
@@ -103,30 +99,4 @@ func TestServerHandsOverForMaintenance(t *testing.T) {
 	lockstep(t, ctx, server, 0, "node", "set", "a", "server=false")
 	waitRoles(t, ctx, server, map[string]string{"a": "voter", "b": "voter", "c": "voter"})
 	lockstep(t, ctx, server, 0, "node", "transfer-leadership")
-}
-
-func TestServerWaitsForTheUpgrade(t *testing.T) {
-	testutil.SkipUnlessExtended(t)
-	t.Parallel()
-	ctx := testContext(t, 3*time.Minute)
-	nas := newUser(t, "a")
-	t.Cleanup(func() { _ = nas.shell(context.Background(), "lockstep stop").Run() })
-	nas.run(t, ctx, 0, "lockstep init --name nas --listen "+freeAddress(t))
-	dir := home.Dir(filepath.Join(nas.dir, ".local/share/lockstep"))
-	must(t, dir.UpdateConfig(func(c *home.Config) { c.Level = level.Floor }))
-
-	checkOffer := func(code int, command string) {
-		t.Helper()
-		if _, stderr := nas.run(t, ctx, code, command); !containsWords(stderr, "lockstep machine upgrade finish") {
-			t.Errorf("%s does not offer to finish the upgrade: %s", command, stderr)
-		}
-	}
-	checkOffer(0, "lockstep up --detach --server") // The daemon starts all the same.
-	checkOffer(1, "lockstep up --server")
-	checkOffer(1, "lockstep machine set nas server=true")
-	nas.run(t, ctx, 0, "lockstep machine upgrade finish --yes")
-	out, _ := nas.run(t, ctx, 0, "lockstep machine set nas server=true --json")
-	if !decode[api.NodeSetResult](t, out).Server {
-		t.Errorf("after the upgrade: %s", out)
-	}
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -401,34 +400,6 @@ func TestServerOutlivesTheEndOfItsLog(t *testing.T) {
 			h.start(laptop)
 			h.checkHealed()
 		})
-	}
-}
-
-// Until the upgrade is finished, the server gives way by rejoining. That loses nothing either.
-func TestRestoredServerRejoinsAtAnOlderLevel(t *testing.T) {
-	h := newTimeTravel(t, 1)
-	laptop := h.Nodes[1]
-	stolen := h.addLogin("stolen")
-	h.stop(h.Nodes...)
-	for _, n := range h.Nodes {
-		must(t, home.Dir(n.Home).UpdateConfig(func(c *home.Config) { c.Level = level.Desktop }))
-	}
-	h.start(h.Nodes...)
-	restore := h.snapshot()
-	h.run(laptop, "share", "rm", folderName, "stolen")
-	h.save(laptop, "notes", "today")
-	h.stop(laptop)
-	restore()
-	h.start(h.server)
-	for i := range 3 {
-		h.restart(h.server)
-		h.save(h.server, "night", fmt.Sprint("night ", i))
-	}
-	h.start(laptop)
-	waitNotice(t, h.ctx, h.server, "old copy")
-	h.awaitFiles(h.Nodes...)
-	if status, _ := requestAs(h.ctx, stolen, http.MethodGet, "notes", nil); status < 400 {
-		t.Errorf("the revoked login gets status %d", status)
 	}
 }
 

@@ -6,7 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+
+	"github.com/lockstep-sync/lockstep/internal/level"
 )
+
+// FirstLevel is the lowest level that has been recorded.
+const FirstLevel level.Level = 18
 
 // LevelToRecord returns the level that LOCKSTEP_RECORD_LEVEL names, or 0.
 func LevelToRecord() int {

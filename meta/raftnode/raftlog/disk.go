@@ -26,10 +26,6 @@ var keyRound = []byte("TailRound")
 type Disk struct {
 	Backend // the database
 
-	// MayUseTail reports whether releases that would overlook the tail can no longer open the log. If it is
-	// nil, the tail is only read. It must be set before the first write.
-	MayUseTail func() bool
-
 	path string // of the tail
 	log  *slog.Logger
 
@@ -156,10 +152,9 @@ func (d *Disk) StoreLogs(entries []*raft.Log) error {
 	for _, l := range entries {
 		length += EntrySize(l)
 	}
-	allowed := d.MayUseTail != nil && d.MayUseTail()
 	appends := last > 0 && follows(entries, last) // FirstIndex relies on the database having the first entry.
 	fits := d.used+recordSize(length) <= tailSize
-	if !allowed || !appends || !fits {
+	if !appends || !fits {
 		return d.storeInDatabase(entries)
 	}
 	err = d.openTail()

@@ -53,7 +53,6 @@ func newTailedLog(t *testing.T) *tailedLog {
 func (l *tailedLog) open() error {
 	d, err := Open(l.database, 0, quiet)
 	if err == nil {
-		d.MayUseTail = func() bool { return true }
 		l.Disk = d
 	}
 	return err

@@ -239,7 +239,7 @@ func (p *Packer) packAll(ctx context.Context) error {
 
 // refusedImport returns the numbers of the new files among files for which there is no room.
 func (p *Packer) refusedImport(ctx context.Context, files []local.Row) map[uint64]bool {
-	if p.ws.ImportFits(p.PendingBytes()) {
+	if p.ws.Chunks.Imports().Fits(p.PendingBytes()) {
 		return nil
 	}
 	sizes := map[uint64]int64{}
@@ -251,7 +251,7 @@ func (p *Packer) refusedImport(ctx context.Context, files []local.Row) map[uint6
 			sizes[r.File] = r.Size
 		}
 	}
-	return refuse(sizes, p.refused, p.ws.ImportFits)
+	return refuse(sizes, p.refused, p.ws.Chunks.Imports().Fits)
 }
 
 // refuse returns the files in sizes that do not fit. Those that were refused before are judged apart from the

@@ -93,7 +93,7 @@ func (r *reader) run(ctx context.Context, round *Round) error {
 	}
 	defer f.Close()
 	round.budget.Store(r.ws.PackBudget())
-	round.admitted = sync.OnceValue(func() bool { return r.ws.AdmitImport(round.backlog) })
+	round.admitted = sync.OnceValue(func() bool { return r.ws.Chunks.Imports().Admit(round.backlog) })
 	deadline := time.Now().Add(roundTime)
 	var next atomic.Int64
 	var g errgroup.Group

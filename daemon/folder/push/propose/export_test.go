@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 // Removal lets the tests that import package outbox use a distant leader. It must be used inside synctest.Test.
@@ -22,7 +21,7 @@ type Removal struct {
 func StartRemoval(t *testing.T, removed, restored id.Sequence) Removal {
 	t.Helper()
 	l := &farLeader{leader: newLeader(t)}
-	r := l.startAt(level.Desktop)
+	r := l.startFar()
 	l.removeBetween(removed, restored, r)
 	return Removal{Proposer: r.p, Options: r.p.opts, Folder: folder, leader: l, run: r}
 }

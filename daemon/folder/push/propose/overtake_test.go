@@ -13,7 +13,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -39,12 +38,12 @@ func TestSaveThatPassesARefusedOneIsNotLost(t *testing.T) {
 		t.Run(fmt.Sprint("restart after round trip ", int(restartAfter)), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := &farLeader{leader: newLeader(t)}
-				r := l.startAt(level.Desktop)
+				r := l.startFar()
 				l.removeBetween(50, 53, r)
 				last, at := r.appendChain(t)
 				time.Sleep(restartAfter * roundTrip)
 				check(t, r.stop())
-				r = l.startAt(level.Desktop)
+				r = l.startFar()
 				r.drain(t)
 				check(t, r.stop())
 				l.expectPath(last, at)
@@ -64,7 +63,7 @@ func TestAppendedSaveFollowsAGapAfterARecovery(t *testing.T) {
 		b.Dequeue(folder, 7)
 		check(t, errors.Join(b.Commit(true), r.stop()))
 
-		r = l.startAt(level.Desktop)
+		r = l.startFar()
 		last, at := r.appendChain(t)
 		r.drain(t)
 		check(t, r.stop())
@@ -93,7 +92,7 @@ func (r *run) appendEdits(t *testing.T, name string) entry.Change {
 func TestEditThatPassesARefusedSaveIsNotLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &farLeader{leader: newLeader(t)}
-		r := l.startAt(level.Desktop)
+		r := l.startFar()
 		l.removeBetween(10, 11, r)
 		var edits []entry.Change
 		for i := range 20 {
@@ -129,7 +128,7 @@ func TestSaveInAnOwnedLaneWaitsForWhatItBuildsOn(t *testing.T) {
 			t.Run(fmt.Sprint(name, ", lost response ", lost), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					l := &farLeader{leader: newLeader(t)}
-					r := l.startWith(responseLoser{l, lost}, level.Desktop)
+					r := l.startWith(responseLoser{l, lost})
 					_, err := r.p.Lane(folder)
 					check(t, err)
 					l.removeBetween(10, 11, r)
@@ -162,7 +161,7 @@ func (r responseLoser) Propose(ctx context.Context, env meta.Envelope, body comm
 func TestIndependentSavesInAnOwnedLaneOverlap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &farLeader{leader: newLeader(t)}
-		r := l.startAt(level.Desktop)
+		r := l.startFar()
 		_, err := r.p.Lane(folder)
 		check(t, err)
 		for i := range 20 {
@@ -212,12 +211,12 @@ func TestOverlappingSavesOutlastAnUnsteadyLeader(t *testing.T) {
 	for seed := range uint64(5) {
 		synctest.Test(t, func(t *testing.T) {
 			l := &unsteadyLeader{leader: newLeader(t), random: rand.New(rand.NewPCG(seed, 0))}
-			r := l.startWith(l, level.Desktop)
+			r := l.startWith(l)
 			last, at := r.appendChain(t)
 			time.Sleep(time.Duration(l.draw(20)) * roundTrip)
 			check(t, r.stop())
 			l.late.Wait() // A late start of the old session would end the new one.
-			r = l.startWith(l, level.Desktop)
+			r = l.startWith(l)
 			r.drain(t)
 			check(t, r.stop())
 			l.late.Wait()

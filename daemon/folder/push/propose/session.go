@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -33,17 +32,6 @@ func (p *Proposer) recordSession() error {
 		return fmt.Errorf("record the current session: %w", err)
 	}
 	return nil
-}
-
-// LastSession returns the session that a Proposer of any release last began with db, or zero.
-func LastSession(db *local.DB) (id.Session, error) {
-	past, err := db.Note(sessionsNote)
-	if err != nil {
-		return id.Session{}, fmt.Errorf("read previous sessions: %w", err)
-	}
-	var last id.Session
-	copy(last[:], past)
-	return last, nil
 }
 
 // FenceCause explains why the current session was superseded. It returns ErrDelayedSession if

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 const (
@@ -28,14 +27,10 @@ const (
 
 // reserveRequest waits for one of maxRequests. release may be called more than once.
 func (p *Proposer) reserveRequest(ctx context.Context) (release func()) {
-	weight := int64(1)
-	if p.Level() < level.Desktop { // An older leader serves fewer.
-		weight = maxRequests / maxInFlight
-	}
-	if p.requests.Acquire(ctx, weight) != nil {
+	if p.requests.Acquire(ctx, 1) != nil {
 		return func() {}
 	}
-	return sync.OnceFunc(func() { p.requests.Release(weight) })
+	return sync.OnceFunc(func() { p.requests.Release(1) })
 }
 
 // window has a lane's proposals that are under way, and decides whether another may join them.

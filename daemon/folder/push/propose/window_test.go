@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -56,12 +55,11 @@ func (f *farLeader) Propose(ctx context.Context, env meta.Envelope, body command
 	return f.leader.Propose(ctx, env, body)
 }
 
-func (f *farLeader) startAt(at level.Level) *run { return f.startWith(f, at) }
+func (f *farLeader) startFar() *run { return f.startWith(f) }
 
-func (l *leader) startWith(sender Sender, at level.Level) *run {
+func (l *leader) startWith(sender Sender) *run {
 	r := l.open()
 	r.p.opts.Sender = sender
-	r.p.opts.Level = func() level.Level { return at }
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- r.p.Run(ctx) }()
@@ -97,7 +95,7 @@ func (r *run) drain(t *testing.T) (trips int) {
 func TestSavesOfGuestsShareRoundTrips(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &farLeader{leader: newLeader(t), delaysCluster: true}
-		r := l.startAt(level.People)
+		r := l.startFar()
 		do := func(cmd command.Command) {
 			if out, err := r.p.Do(t.Context(), cmd); err != nil || out.Kind == meta.Refused {
 				t.Errorf("a %T has the outcome %+v and the error %v", cmd, out, err)
@@ -120,13 +118,11 @@ func TestSavesOfGuestsShareRoundTrips(t *testing.T) {
 
 func TestAppendedSavesShareRoundTrips(t *testing.T) {
 	for name, c := range map[string]struct {
-		level           level.Level
 		lost            id.Sequence
 		requests, trips int
 	}{
-		"current":       {level: level.Desktop, requests: 32, trips: 10},
-		"older leader":  {level: level.Floor, requests: 8, trips: 28},
-		"lost proposal": {level: level.Desktop, lost: 50, requests: 32, trips: 15},
+		"current":       {requests: 32, trips: 10},
+		"lost proposal": {lost: 50, requests: 32, trips: 15},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -136,7 +132,7 @@ func TestAppendedSavesShareRoundTrips(t *testing.T) {
 					}
 					return nil
 				}}
-				r := l.startAt(c.level)
+				r := l.startFar()
 				last, at := r.appendChain(t)
 				trips := r.drain(t)
 				check(t, r.stop())
@@ -154,7 +150,7 @@ func TestOverlappingSavesKeepTheirOrderAfterARefusal(t *testing.T) {
 		t.Run(fmt.Sprint("restarts=", restarts), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := &farLeader{leader: newLeader(t)}
-				first := l.startAt(level.Desktop)
+				first := l.startFar()
 				l.arriving = func(s id.Sequence) (err error) {
 					switch s {
 					case 50:
@@ -172,7 +168,7 @@ func TestOverlappingSavesKeepTheirOrderAfterARefusal(t *testing.T) {
 				}
 				if restarts {
 					check(t, r.stop())
-					r = l.startAt(level.Desktop)
+					r = l.startFar()
 				}
 				_, err := r.p.Do(t.Context(), command.FolderCmd{Op: command.FolderRestore, ID: folder})
 				check(t, err)

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	floorFormat = 1 // see level.Level.Format
+	// firstFormat is the format version of the owner object. That of a snapshot is its level.
+	firstFormat = 1
 	ownerName   = "owner"
 )
 
@@ -49,8 +50,8 @@ type document struct {
 
 func decodeDocument(name string, b []byte) (d document, err error) {
 	err = json.Unmarshal(b, &d)
-	_, supported := level.OfFormat(d.Format, floorFormat)
-	if d.Format > floorFormat && !supported {
+	_, supported := level.OfFormat(d.Format, firstFormat)
+	if d.Format > firstFormat && !supported {
 		return d, fmt.Errorf("the backup has format %d, which needs a newer version of Lockstep", d.Format)
 	}
 	lacksSnapshot := name != ownerName && d.Snapshot == nil
@@ -61,9 +62,9 @@ func decodeDocument(name string, b []byte) (d document, err error) {
 }
 
 func (c *client) writeDocument(ctx context.Context, d document) error {
-	d.Format = floorFormat
+	d.Format = firstFormat
 	if d.Snapshot != nil {
-		d.Format = d.Snapshot.Level.Format(floorFormat)
+		d.Format = max(int(d.Snapshot.Level), firstFormat)
 	}
 	var b bytes.Buffer
 	w, err := age.Encrypt(&b, c.key.Recipient())

@@ -23,7 +23,7 @@ type Info struct {
 	Node  string            `json:"node"`  // its name
 	Paths map[string]string `json:"paths"` // its root directories, by folder name
 	Heads Heads             `json:"heads"`
-	// Level is that of the node, or zero for level.Floor. Programs that do not support it refuse the snapshot.
+	// Level is that of the node, or zero in old snapshots. Programs that do not support it refuse the snapshot.
 	Level level.Level `json:"level,omitempty"`
 }
 

@@ -18,7 +18,6 @@ import { PublicDialog, Serving } from "./public.js";
 import { reportRevoked, unawareNotice } from "./revoked.js";
 import { otherServer } from "./server.js";
 import { foldersOf, nameOf, RightsFields, ShareName } from "./terms.js";
-import { FinishDialog } from "./upgrade.js";
 
 const REFRESH_MS = 2000;
 
@@ -226,7 +225,7 @@ export function PairDialog(props) {
     disabled=${owner === NO_PERSON && rights.size === 0}
     action=${create}
   >
-    ${plan.error && html`<${Obstacle} error=${plan.error} retry=${plan.reload} />`}
+    ${plan.error && html`<${ErrorNotice} error=${plan.error} retry=${plan.reload} />`}
     ${app && !pairing && html`<${SystemField} value=${system} onValue=${setSystem} />`}
     ${pairing ? secret(pairing) : form}
   <//>`;
@@ -265,18 +264,6 @@ export function NoSiteDialog({ title, next, children }) {
     </p>
     <${Command} text="lockstep public on --lan" />
   <//>`;
-}
-
-/**
- * Obstacle says why nothing can be paired, and offers the remedy.
- * @param {{error: Failure, retry: () => void}} props
- */
-function Obstacle({ error, retry }) {
-  if (error.cause?.code === "upgrade_unfinished") {
-    const finish = html`<${Button} action=${() => openDialog(FinishDialog)}>Finish the upgrade…<//>`;
-    return html`<${Notice} actions=${finish}>Pairing starts when the upgrade of your machines is finished.<//>`;
-  }
-  return html`<${ErrorNotice} error=${error} retry=${retry} />`;
 }
 
 /**

@@ -13,7 +13,6 @@ import { otherServer, StaysOnField } from "./server.js";
 /** @typedef {Api.RequestOf<"public/on">} Request */
 
 const REFRESH_MS = 3000;
-const SERVER_LEVEL = 19;
 
 // The choices of PublicDialog. The keys are the modes of the status.
 const ways = {
@@ -44,7 +43,6 @@ const purposes = {
 /** @type {Record<string, string>} */
 const remedies = {
   gateway_off: "Turn on links…",
-  gateway_unknown: "Turn on links…",
   site_only_machine: "Turn on links…",
   site_only_network: "Serve to anywhere…",
 };
@@ -219,7 +217,7 @@ export function PublicDialog({ next, onClose, atHome, formerURL, purpose = "link
     <//>`;
   }
   if (plan) {
-    const offersServer = servers.length === 0 && (cluster.level ?? 0) >= SERVER_LEVEL;
+    const offersServer = servers.length === 0;
     const button = html`<button type="button" onClick=${back}>Back</button>`;
     return html`<${Dialog}
       key="plan"

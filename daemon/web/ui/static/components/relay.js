@@ -6,11 +6,8 @@ import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Card, Field, Notice, Sentence } from "./basic.js";
 import { Command } from "./command.js";
-import { Upgrade } from "./upgrade.js";
 
 /** @import { Status } from "../lib/status.js" */
-
-const RELAY_LEVEL = 20;
 
 /** @param {{status: Status}} props */
 export function RelayCard({ status }) {
@@ -49,12 +46,6 @@ function UseDialog() {
   async function use() {
     const result = await call("relay/use", { token: line.trim().split(/\s+/).at(-1) });
     report(`Using the relay at ${result.address}`, result);
-  }
-  if ((status.cluster.level ?? 0) < RELAY_LEVEL) {
-    return html`<${Dialog} title="Use a relay">
-      <p>A relay can be used once the upgrade is finished.</p>
-      <${Upgrade} status=${status} />
-    <//>`;
   }
   const [where, command] = status.node.relay
     ? ["Run this on the relay:", "lockstep relay token"]

@@ -4,7 +4,6 @@ import { Advanced } from "../components/advanced.js";
 import { AutostartSetting } from "../components/autostart.js";
 import { Card, Checkbox, ErrorNotice, Field, Loaded, PageHeader } from "../components/basic.js";
 import { Mounts } from "../components/mounts.js";
-import { Upgrade } from "../components/upgrade.js";
 import { call, replaceToken } from "../lib/api.js";
 import { useAction, useLoad } from "../lib/hooks.js";
 import { inContainer, onWindows } from "../lib/session.js";
@@ -15,10 +14,9 @@ import { html, useState } from "../lib/view.js";
 
 /** @param {{status: Status}} props */
 export function Config({ status }) {
-  // Finishing the upgrade unlocks settings.
-  const config = useLoad((signal) => call("config", {}, signal), status.cluster.level);
+  const config = useLoad((signal) => call("config", {}, signal), "");
   /** @param {Api.ConfigResult} loaded */
-  const cards = (loaded) => html`<${Cards} loaded=${loaded} status=${status} />`;
+  const cards = (loaded) => html`<${Cards} loaded=${loaded} />`;
   return html`<${PageHeader} title="Machine settings" subtitle="They apply at once, and only to this machine." />
     <${Loaded} from=${config}>${cards}<//>
     <${Mounts} status=${status} />
@@ -48,8 +46,8 @@ function SignOutOthersDialog() {
   <//>`;
 }
 
-/** @param {{loaded: Api.ConfigResult, status: Status}} props */
-function Cards({ loaded, status }) {
+/** @param {{loaded: Api.ConfigResult}} props */
+function Cards({ loaded }) {
   const [config, setConfig] = useState(loaded);
   /** @type {Editor["save"]} */
   async function save(set) {
@@ -63,8 +61,7 @@ function Cards({ loaded, status }) {
       <${Choices} ...${editor} />
     </div>
   <//>`;
-  return html`${config.after_upgrade && html`<${Upgrade} status=${status} />`}
-    <div class="columns">
+  return html`<div class="columns">
       ${!inContainer() && general}
       <${Card} title="Bandwidth"><${Limits} ...${editor} /><//>
     </div>`;
@@ -74,7 +71,7 @@ function Cards({ loaded, status }) {
  * Choices are saved as soon as they are made.
  * @param {Editor} props
  */
-function Choices({ config: { values, after_upgrade }, save }) {
+function Choices({ config: { values }, save }) {
   const { run, error } = useAction(save);
   const metered = html`<${Field}
     label="On a metered connection"
@@ -82,20 +79,17 @@ function Choices({ config: { values, after_upgrade }, save }) {
     options=${{ auto: "Pause if this is a laptop", true: "Pause", false: "Keep syncing" }}
     value=${values?.pause_on_metered}
     onValue=${(/** @type {string} */ choice) => run({ pause_on_metered: choice })}
-    disabled=${after_upgrade?.includes("pause_on_metered")}
   />`;
   return html`<div>
       <${Checkbox}
         value=${values?.notifications === "true"}
         onValue=${(/** @type {boolean} */ on) => run({ notifications: String(on) })}
-        disabled=${after_upgrade?.includes("notifications")}
       >
         Show notifications
       <//>
       <p class="muted">On this machine's desktop, when something needs your attention.</p>
     </div>
     ${!onWindows() && metered}
-    ${after_upgrade && html`<p class="muted">Some settings are fixed until the upgrade is finished.</p>`}
     <${ErrorNotice} error=${error} />`;
 }
 
