@@ -108,9 +108,6 @@ func runBackupTest(ctx context.Context, a *app, name, keyFile string) error {
 
 // refuseArchive answers "backup FILE". It also tells the daemon, because nobody reads the errors of a scheduled job.
 func refuseArchive(ctx context.Context, a *app) error {
-	if svc, err := a.daemon.service(); err == nil {
-		_, _ = api.OpArchiveMissed.Call(ctx, svc, struct{}{}) // The advice is the same without a daemon.
-	}
 	return api.Errorf(api.CodeUsage, "nothing was backed up: Lockstep no longer writes backup files, and version 0.4 reads the old ones").
 		WithHint("add an encrypted backup that stays up to date with `lockstep backup add NAME LOCATION`")
 }

@@ -44,9 +44,3 @@ type DismissRequest struct {
 type DismissResult struct {
 	Dismissed int `json:"dismissed"`
 }
-
-// OpArchiveMissed reports a call of "backup FILE". That may come from a scheduled job, whose errors nobody reads.
-var OpArchiveMissed = unary[struct{}, struct{}](Operation{
-	Name: "alerts/archive-missed", Timeout: quickTimeout,
-	Summary: "Raise an alert until a backup is added",
-})

@@ -113,7 +113,6 @@ func (n *node) api() api.Handlers {
 	api.OpRetention.Handle(h, n.pruner.Retention)
 	api.OpGC.Handle(h, storage.GC)
 	api.OpVerify.Handle(h, storage.Verify)
-	api.OpArchiveMissed.Handle(h, n.alerts.ArchiveMissed)
 	api.OpBackupAdd.Handle(h, recovery.AddBackup)
 	api.OpBackupKey.Handle(h, n.backups.UnconfirmedKey)
 	api.OpBackupConfirmKey.Handle(h, n.backups.ConfirmKey)

@@ -537,7 +537,7 @@ var (
 		Advice: "run `lockstep up` to create a cluster or `lockstep up --join TOKEN` to join one",
 	})
 	HomeTooOld = define("home_too_old", Message{
-		Advice: "convert it with `lockstep migrate` of version 0.2.0, or move it away to start anew",
+		Advice: "run `lockstep up`, which converts it and keeps its history",
 	})
 	HomeTooNew = define("home_too_new", Message{
 		Advice: "install the version that last used it, or a later one; nothing was changed",

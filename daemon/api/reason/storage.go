@@ -222,11 +222,6 @@ var (
 		Text:   "another machine has taken over the backup",
 		Advice: "run `lockstep backup rm` on the machine that had it, or `lockstep backup add` to take it back",
 	})
-	// an alert: something still runs "backup FILE"
-	ArchivesEnded = define("archives_ended", Message{
-		Text:   "nothing is being backed up: a command on this machine asked for a backup file, which Lockstep no longer writes",
-		Advice: "add a backup with `lockstep backup add NAME LOCATION`, and remove the old command from any scheduled job",
-	})
 	BackupInUse = define("remote_in_use", Message{
 		Text:   "the location is already in use",
 		Advice: "give its recovery key with --key-file, or choose another location",

@@ -192,7 +192,6 @@ func (s *Service) List() []api.Alert {
 	defer s.mu.Unlock()
 	s.state.expire(s.opts.Now())
 	s.state.remove(func(a alert) bool { return a.marksLostServer(v) })
-	s.state.remove(func(a alert) bool { return a.awaitsBackup() && v.HasBackup() })
 	out := []api.Alert{}
 	for _, a := range s.state.Alerts {
 		cause := &a.Cause

@@ -188,5 +188,5 @@ func (l *list) remove(match func(alert) bool) int {
 }
 
 func (l *list) expire(now time.Time) {
-	l.remove(func(a alert) bool { return now.Sub(a.Noticed) >= lifetime && !a.awaitsBackup() })
+	l.remove(func(a alert) bool { return now.Sub(a.Noticed) >= lifetime })
 }
