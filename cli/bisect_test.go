@@ -82,7 +82,7 @@ func TestBisectFetchesDifferences(t *testing.T) {
 		return err
 	})
 	var got bisectResult
-	out := w.run(t, 0, "bisect", "docs", "--good", "1", "--json", "--", "sh", "-c", fmt.Sprintf(`test "$(cat %d)" = "%s"`, bug, text(bug, 1)))
+	out := w.run(t, 0, "history", "bisect", "docs", "--good", "1", "--json", "--", "sh", "-c", fmt.Sprintf(`test "$(cat %d)" = "%s"`, bug, text(bug, 1)))
 	if err := json.Unmarshal([]byte(out), &got); err != nil || got.Bad != bug || len(got.Steps) < 4 || len(fetches) != len(got.Steps) {
 		t.Fatalf("result %+v, fetches %v, error %v", got, fetches, err)
 	}

@@ -173,7 +173,7 @@ func historyCommands(a *app) []*cobra.Command {
 }
 
 func membershipCommands(a *app) []*cobra.Command {
-	return []*cobra.Command{newJoinCommand(a), newLeaveCommand(a), newRejoinCommand(a), newUpgradeCommand(a)}
+	return []*cobra.Command{newInitCommand(a), newJoinCommand(a), newLeaveCommand(a), newRejoinCommand(a), newUpgradeCommand(a)}
 }
 
 func processCommands(a *app) []*cobra.Command {
@@ -183,7 +183,7 @@ func processCommands(a *app) []*cobra.Command {
 // formerCommands returns hidden commands with the names of release 0.4, which scripts and service files still use.
 func formerCommands(a *app) []*cobra.Command {
 	former := slices.Concat(historyCommands(a), membershipCommands(a), processCommands(a))
-	former = append(former, newInitCommand(a), newUndeleteCommand(a), newVersionCommand(a))
+	former = append(former, newUndeleteCommand(a), newVersionCommand(a))
 	for _, cmd := range former {
 		cmd.Hidden = true
 	}

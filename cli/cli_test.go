@@ -62,7 +62,7 @@ func TestExitCodes(t *testing.T) {
 		api.OpNodes.Handle(w.fake, func(context.Context, api.NodesRequest) ([]api.ClusterMember, error) {
 			return nil, api.Errorf(code, "list machines: it\nbroke").WithHint("fix it")
 		})
-		out := w.run(t, exit, "node", "ls")
+		out := w.run(t, exit, "machine", "ls")
 		if got := w.err.String(); out != "" || got != "lockstep: list machines: it; broke; fix it\n" {
 			t.Errorf("%s: stdout %q, stderr %q", code, out, got)
 		}
@@ -73,17 +73,17 @@ func TestUsageErrors(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	for _, args := range [][]string{
-		{}, {"nothing"}, {"folder"}, {"folder", "nothing"}, {"node"}, {"cat"}, {"cat", "docs"}, {"cat", "docs@head", "x"},
+		{}, {"nothing"}, {"folder"}, {"folder", "nothing"}, {"machine"}, {"history", "cat"}, {"history", "cat", "docs"}, {"history", "cat", "docs@head", "x"},
 		{"rollback", "docs"}, {"rollback", "docs:../x@1"}, {"status", "--nothing"}, {"status", "--watch", "--check"},
-		{"wait", "--timeout", "soon"}, {"wait", "--timeout", "0s"}, {"wait", "/a/b"}, {"join"}, {"invite", "--role", "king"},
+		{"wait", "--timeout", "soon"}, {"wait", "--timeout", "0s"}, {"wait", "/a/b"}, {"machine", "join"}, {"invite", "--role", "king"},
 		{"invite", "--ttl", "1y"}, {"invite", "--ttl", "0s"}, {"folder", "add"}, {"folder", "add", ""},
 		{"folder", "add", "x", "--prefer", "all"}, {"folder", "add", "x", "--name", "n/o"}, {"folder", "rm"},
 		{"log", "docs", "-n", "-1"}, {"log", "docs", "--since", "whenever"}, {"up", "--name", "x"}, {"conflicts", "nothing"},
 		{"conflicts", "show"}, {"conflicts", "show", "docs"}, {"conflicts", "show", "docs#x"}, {"conflicts", "show", "#0"}, {"conflicts", "show", "Docs#1"},
 		{"conflicts", "show", "docs#1", "--side", "mine"}, {"conflicts", "resolve", "docs#1"}, {"conflicts", "resolve", "docs#1", "--keep", "mine"},
 		{"conflicts", "resolve", "docs#1", "--keep", "both", "--with", "x"}, {"conflicts", "resolve", "--keep", "both"},
-		{"bisect", "docs", "--good", "1"}, {"bisect", "docs", "--", "true"}, {"bisect", "docs", "true", "--good", "1"}, {"bisect", "docs", "--good", "1", "--", "no-such-program"},
-		{"cat", "--json", "docs@1"}, {"init", "extra"}, {"version", "extra"}, {"demo", "a", "b"},
+		{"history", "bisect", "docs", "--good", "1"}, {"history", "bisect", "docs", "--", "true"}, {"history", "bisect", "docs", "true", "--good", "1"}, {"history", "bisect", "docs", "--good", "1", "--", "no-such-program"},
+		{"history", "cat", "--json", "docs@1"}, {"machine", "init", "extra"}, {"version", "extra"}, {"demo", "a", "b"},
 		{"folder", "set"}, {"folder", "set", "docs", "mode"}, {"folder", "set", "docs", "mode="}, {"folder", "set", "docs", "mode=send", "mode=both"},
 	} {
 		out := w.run(t, 2, args...)
@@ -158,7 +158,7 @@ func TestJSONIsOneDocument(t *testing.T) {
 		return api.FolderRemoveResult{}, nil
 	})
 	for _, args := range [][]string{
-		{"status"}, {"folder", "ls"}, {"folder", "add", "x"}, {"folder", "rm", "docs"}, {"node", "ls"}, {"log"}, {"log", "docs"},
+		{"status"}, {"folder", "ls"}, {"folder", "add", "x"}, {"folder", "rm", "docs"}, {"machine", "ls"}, {"log"}, {"log", "docs"},
 		{"conflicts"}, {"conflicts", "ls", "--all"}, {"wait", "docs"}, {"rollback", "docs@1"}, {"rollback", "docs@1", "--dry-run"},
 		{"invite"}, {"version"},
 	} {

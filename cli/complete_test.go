@@ -47,15 +47,15 @@ func TestCompletion(t *testing.T) {
 		"log do":               {"docs", more},
 		"log zz":               {files},
 		"log ./d":              {files},
-		"cat docs:a":           {files},
+		"history cat docs:a":   {files},
 		"rollback ph":          {"photos", more},
 		"up ":                  {dirs},
 		"folder add ":          {dirs},
 		"up --name ":           {"docs", "photos", noFiles},
-		"init --name ":         {noFiles},
+		"machine init --name ": {noFiles},
 		"up --prefer ":         {"cluster", "mine", "both", noFiles},
 		"invite --role ":       {"auto", "voter", "learner", noFiles},
-		"join ":                {noFiles},
+		"machine join ":        {noFiles},
 		"status --home ":       {dirs},
 	} {
 		check(line, want...)
@@ -79,34 +79,34 @@ func TestCompletion(t *testing.T) {
 	const moreOnly = ":6"
 	v1, w4 := "\trevision 3, committed "+output.Time(time.Time{}), "\trevision 4, committed "+output.Time(time.Time{})
 	for line, want := range map[string][]string{
-		"rollback docs@":              {"docs@v1" + v1, "docs@w" + w4, "docs@head\trevision 12", "docs@head~1\trevision 11", noFiles},
-		"rollback docs@v":             {"docs@v1" + v1, noFiles},
-		"cat docs:a/b@v":              {"docs:a/b@v1" + v1, noFiles},
-		"cat d/x@y.txt@w":             {"d/x@y.txt@w" + w4, noFiles},
-		"restore /p/a@":               {"/p/a@head\trevision 1", noFiles},
-		"diff docs@v1 docs@w":         {"docs@w" + w4, noFiles},
-		"show ":                       {"docs", "photos", "away", moreOnly},
-		"show docs@head~":             {"docs@head~1\trevision 11", noFiles},
-		"show none@":                  {noFiles},
-		"cat /elsewhere@":             {noFiles},
-		"tag ":                        {noFiles},
-		"tag --delete ":               {"v1\tdocs revision 3", "w\tdocs revision 4", noFiles},
-		"tag new d":                   {"docs", moreOnly},
-		"tag new docs@v":              {"docs@v1" + v1, noFiles},
-		"tags p":                      {"photos", noFiles},
-		"folder set docs ":            {"conflicts=\tcopy|history", "only=\tPATTERN,...", moreOnly},
-		"folder set docs only=a c":    {"conflicts=\tcopy|history", moreOnly},
-		"folder set docs conflicts=":  {"conflicts=copy", "conflicts=history", noFiles},
-		"folder set docs conflicts=h": {"conflicts=history", noFiles},
-		"folder set docs only=":       {noFiles},
-		"folder set none ":            {moreOnly},
-		"node rm ":                    {"desk", noFiles},
-		"node promote d":              {"desk", noFiles},
-		"node set d":                  {"desk", noFiles},
-		"node set desk vote=a":        {"vote=always", "vote=auto", noFiles},
-		"node set desk vote=auto ":    {"address=", "server=", ":6"},
-		"node demote x":               {noFiles},
-		"node transfer-leadership ":   {"desk", noFiles},
+		"rollback docs@":               {"docs@v1" + v1, "docs@w" + w4, "docs@head\trevision 12", "docs@head~1\trevision 11", noFiles},
+		"rollback docs@v":              {"docs@v1" + v1, noFiles},
+		"history cat docs:a/b@v":       {"docs:a/b@v1" + v1, noFiles},
+		"history cat d/x@y.txt@w":      {"d/x@y.txt@w" + w4, noFiles},
+		"restore /p/a@":                {"/p/a@head\trevision 1", noFiles},
+		"history diff docs@v1 docs@w":  {"docs@w" + w4, noFiles},
+		"history show ":                {"docs", "photos", "away", moreOnly},
+		"history show docs@head~":      {"docs@head~1\trevision 11", noFiles},
+		"history show none@":           {noFiles},
+		"history cat /elsewhere@":      {noFiles},
+		"history tag ":                 {noFiles},
+		"history tag --delete ":        {"v1\tdocs revision 3", "w\tdocs revision 4", noFiles},
+		"history tag new d":            {"docs", moreOnly},
+		"history tag new docs@v":       {"docs@v1" + v1, noFiles},
+		"history tags p":               {"photos", noFiles},
+		"folder set docs ":             {"conflicts=\tcopy|history", "only=\tPATTERN,...", moreOnly},
+		"folder set docs only=a c":     {"conflicts=\tcopy|history", moreOnly},
+		"folder set docs conflicts=":   {"conflicts=copy", "conflicts=history", noFiles},
+		"folder set docs conflicts=h":  {"conflicts=history", noFiles},
+		"folder set docs only=":        {noFiles},
+		"folder set none ":             {moreOnly},
+		"machine rm ":                  {"desk", noFiles},
+		"machine promote d":            {"desk", noFiles},
+		"machine set d":                {"desk", noFiles},
+		"machine set desk vote=a":      {"vote=always", "vote=auto", noFiles},
+		"machine set desk vote=auto ":  {"address=", "server=", ":6"},
+		"machine demote x":             {noFiles},
+		"machine transfer-leadership ": {"desk", noFiles},
 	} {
 		check(line, want...)
 	}
@@ -121,7 +121,7 @@ func TestCompletion(t *testing.T) {
 	api.OpFolders.Handle(w.fake, func(context.Context, api.FoldersRequest) ([]api.Folder, error) { return nil, errors.New("not running") })
 	check("folder rm ", noFiles)
 	check("log do", files)
-	check("cat docs@", noFiles)
+	check("history cat docs@", noFiles)
 }
 
 // The bash script must treat PATH@REV as one word.

@@ -46,7 +46,7 @@ func TestDiff(t *testing.T) {
 		}
 		return err
 	})
-	out := w.run(t, 0, "diff", "docs@1")
+	out := w.run(t, 0, "history", "diff", "docs@1")
 	if req.NewRev.Kind != api.RevHead || req.New.Folder != "docs" {
 		t.Errorf("unexpected request %+v", req)
 	}
@@ -56,11 +56,11 @@ func TestDiff(t *testing.T) {
 	if !strings.Contains(w.err.String(), "this diff excludes 1 uncommitted local change;") {
 		t.Errorf("stderr %q", w.err.String())
 	}
-	w.run(t, 0, "diff", "docs@1", "@4")
+	w.run(t, 0, "history", "diff", "docs@1", "@4")
 	if req.New.Folder != "docs" || req.NewRev.Number != 4 || strings.Contains(w.err.String(), "uncommitted") {
 		t.Errorf("request %+v, stderr %q", req, w.err.String())
 	}
-	out = w.run(t, 0, "diff", "docs@1", "-p")
+	out = w.run(t, 0, "history", "diff", "docs@1", "-p")
 	want := `# create new.txt
 --- /dev/null
 +++ b/new.txt
@@ -83,33 +83,33 @@ func TestDiff(t *testing.T) {
 	if out != want {
 		t.Errorf("got\n%swant\n%s", out, want)
 	}
-	if out := w.run(t, 0, "diff", "docs@1", "--name-only"); out != "new.txt\npic\nb.txt\nhuge\nd\nx\nl\n" {
+	if out := w.run(t, 0, "history", "diff", "docs@1", "--name-only"); out != "new.txt\npic\nb.txt\nhuge\nd\nx\nl\n" {
 		t.Errorf("names %q", out)
 	}
-	if out := w.run(t, 0, "diff", "docs@1", "--stat"); !strings.Contains(out, "+1 -1") || !strings.HasSuffix(out, "docs@1 to docs@5: 6 files, +2 -1 lines\n") {
+	if out := w.run(t, 0, "history", "diff", "docs@1", "--stat"); !strings.Contains(out, "+1 -1") || !strings.HasSuffix(out, "docs@1 to docs@5: 6 files, +2 -1 lines\n") {
 		t.Errorf("stat\n%s", out)
 	}
 	var doc struct {
 		NewRevision uint64 `json:"new_revision"`
 		List        []diffJSON
 	}
-	if err := json.Unmarshal([]byte(w.run(t, 0, "diff", "docs@1", "-p", "--json")), &doc); err != nil || doc.NewRevision != 5 || len(doc.List) != 7 ||
+	if err := json.Unmarshal([]byte(w.run(t, 0, "history", "diff", "docs@1", "-p", "--json")), &doc); err != nil || doc.NewRevision != 5 || len(doc.List) != 7 ||
 		doc.List[0].Patch == nil || doc.List[1].Patch != nil || !strings.HasPrefix(*doc.List[0].Patch, "--- /dev/null\n") {
 		t.Errorf("%+v, %v", doc, err)
 	}
 	changes, info.File = changes[:1], true
-	if out := w.run(t, 0, "diff", "docs:new.txt@1"); !strings.HasSuffix(out, "+new\n") {
+	if out := w.run(t, 0, "history", "diff", "docs:new.txt@1"); !strings.HasSuffix(out, "+new\n") {
 		t.Errorf("a file's diff shows %q", out)
 	}
 	changes = nil
-	if out := w.run(t, 0, "diff", "docs@1"); out != "" || !strings.Contains(w.err.String(), "docs@1 and docs@5 do not differ\n") {
+	if out := w.run(t, 0, "history", "diff", "docs@1"); out != "" || !strings.Contains(w.err.String(), "docs@1 and docs@5 do not differ\n") {
 		t.Errorf("no difference: %q, %q", out, w.err.String())
 	}
-	if out := w.run(t, 0, "diff", "docs@1", "--json"); !strings.HasSuffix(out, "\"list\":[]}\n") {
+	if out := w.run(t, 0, "history", "diff", "docs@1", "--json"); !strings.HasSuffix(out, "\"list\":[]}\n") {
 		t.Errorf("no difference: %q", out)
 	}
 	for _, args := range [][]string{{"docs"}, {"docs@1", "docs"}, {"docs@1", "@"}, {"docs@1", "-p", "--stat"}, {}} {
-		w.run(t, 2, append([]string{"diff"}, args...)...)
+		w.run(t, 2, append([]string{"history", "diff"}, args...)...)
 	}
 }
 

@@ -104,21 +104,21 @@ func TestFolderOrPath(t *testing.T) {
 	const refused = "could be the folder"
 	for _, c := range []struct{ dir, line, want string }{
 		{"", "folder rm photos", refused},
-		{"", "purge photos", refused},
+		{"", "history purge photos", refused},
 		{"", "rollback photos@1", refused},
 		{"", "folder rm photos:", "photos"},
 		{"", "folder rm ./photos", "old"},
 		{"", "status photos", "photos"},
-		{"", "cat Photos:A@b.txt@2", "photos:A@b.txt@2"},
+		{"", "history cat Photos:A@b.txt@2", "photos:A@b.txt@2"},
 		{"", "share add Pictures:Trip Old", "photos:Trip Old"},
 		{"", "conflicts show Photos#1", "photos#1"},
-		{"", "purge --list ./Pictures", "photos true"},
+		{"", "history purge --list ./Pictures", "photos true"},
 		{"", "folder add Old", "Old"},
 		{"Meine Bücher", "folder rm .", "meine-bucher"},
 		{"Meine Bücher", "share add ./Old sam", "./Old sam"},
 		{"Meine Bücher", "share add Old sam", refused},
-		{"Meine Bücher", "purge Old", "Old"},
-		{"Meine Bücher", "purge Photos", refused},
+		{"Meine Bücher", "history purge Old", "Old"},
+		{"Meine Bücher", "history purge Photos", refused},
 		{"Meine Bücher", "log Photos", "photos"},
 	} {
 		w.Getwd = func() (string, error) { return filepath.Join(home, c.dir), nil }

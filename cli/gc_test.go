@@ -19,53 +19,53 @@ func TestGC(t *testing.T) {
 		res.DryRun = r.DryRun
 		return res, nil
 	})
-	if got, want := w.run(t, 0, "gc"), "freed 3.0 GiB; 5.0 MiB is still in use\n"; got != want || req.DryRun {
+	if got, want := w.run(t, 0, "history", "gc"), "freed 3.0 GiB; 5.0 MiB is still in use\n"; got != want || req.DryRun {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	res.Kept = 1 << 20
-	if got, want := w.run(t, 0, "gc", "--dry-run"), "would free 3.0 GiB; 5.0 MiB is still in use\n1.0 MiB of unused data remains in pack files that are not yet worth rewriting\n"; got != want || !req.DryRun {
+	if got, want := w.run(t, 0, "history", "gc", "--dry-run"), "would free 3.0 GiB; 5.0 MiB is still in use\n1.0 MiB of unused data remains in pack files that are not yet worth rewriting\n"; got != want || !req.DryRun {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	var decoded api.GCResult
-	if err := json.Unmarshal([]byte(w.run(t, 0, "gc", "--json")), &decoded); err != nil || decoded.Freed != res.Freed || decoded.Objects != res.Objects || decoded.Kept != res.Kept {
+	if err := json.Unmarshal([]byte(w.run(t, 0, "history", "gc", "--json")), &decoded); err != nil || decoded.Freed != res.Freed || decoded.Objects != res.Objects || decoded.Kept != res.Kept {
 		t.Errorf("decoded JSON = %+v, %v", decoded, err)
 	}
 	res.Kept = 0
 	res.Retention = []api.RetentionResult{{Folder: "docs", Policy: "last=3", Pruned: 7}}
 	res.NotApplied, res.Notice = []api.NotApplied{{Folder: "work", Reason: "no quorum"}}, "the clock may be wrong"
-	if got, want := w.run(t, 0, "gc"), "docs: pruned 7 revisions (retention=last=3)\nfreed 3.0 GiB; 5.0 MiB is still in use\n"; got != want {
+	if got, want := w.run(t, 0, "history", "gc"), "docs: pruned 7 revisions (retention=last=3)\nfreed 3.0 GiB; 5.0 MiB is still in use\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	if got, want := w.err.String(), "the clock may be wrong\nlockstep: the retention policy of work was not applied: no quorum\n"; got != want {
 		t.Errorf("stderr %q, want %q", got, want)
 	}
 	res.Retention, res.NotApplied, res.Abandoned = nil, nil, []string{"docs:big@3"}
-	if got, want := w.run(t, 0, "gc", "--accept-loss"), "discarded docs:big@3 because its manifest is lost\nfreed 3.0 GiB; 5.0 MiB is still in use\n"; got != want || !req.AcceptLoss {
+	if got, want := w.run(t, 0, "history", "gc", "--accept-loss"), "discarded docs:big@3 because its manifest is lost\nfreed 3.0 GiB; 5.0 MiB is still in use\n"; got != want || !req.AcceptLoss {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	res.Abandoned, res.HeldBack = nil, &api.HeldBack{Checkpoints: 1, Bytes: 2 << 20}
-	if got := w.run(t, 0, "gc"); !strings.Contains(got, "hold back 2.0 MiB") || !strings.Contains(got, "lockstep history gc --now") {
+	if got := w.run(t, 0, "history", "gc"); !strings.Contains(got, "hold back 2.0 MiB") || !strings.Contains(got, "lockstep history gc --now") {
 		t.Errorf("gc does not explain the space that is held back: %q", got)
 	}
-	if w.run(t, 2, "gc", "--now"); req.Now {
+	if w.run(t, 2, "history", "gc", "--now"); req.Now {
 		t.Error("gc --now went ahead without confirmation")
 	}
 	res.HeldBack, res.Dropped = nil, []string{"one"}
-	if got := w.run(t, 0, "gc", "--now", "--dry-run"); !strings.HasPrefix(got, "would drop checkpoint one\n") || !req.DryRun {
+	if got := w.run(t, 0, "history", "gc", "--now", "--dry-run"); !strings.HasPrefix(got, "would drop checkpoint one\n") || !req.DryRun {
 		t.Errorf("gc --now --dry-run: %q", got)
 	}
-	if got := w.run(t, 0, "gc", "--now", "--yes"); !strings.HasPrefix(got, "dropped checkpoint one\n") || !req.Now {
+	if got := w.run(t, 0, "history", "gc", "--now", "--yes"); !strings.HasPrefix(got, "dropped checkpoint one\n") || !req.Now {
 		t.Errorf("gc --now --yes: %q", got)
 	}
 	res.Erasing = true
-	if got := w.run(t, 0, "gc", "--now", "--yes"); !strings.Contains(got, "lockstep history purge --list") {
+	if got := w.run(t, 0, "history", "gc", "--now", "--yes"); !strings.Contains(got, "lockstep history purge --list") {
 		t.Errorf("gc --now does not say that erasing continues: %q", got)
 	}
 	api.OpGC.Handle(w.fake, func(context.Context, api.GCRequest) (api.GCResult, error) {
 		return api.GCResult{}, api.Errorf(api.CodeTimeout, "not caught up")
 	})
-	w.run(t, 4, "gc")
-	w.run(t, 2, "gc", "docs")
+	w.run(t, 4, "history", "gc")
+	w.run(t, 2, "history", "gc", "docs")
 }
 
 func TestStatusSpace(t *testing.T) {

@@ -42,11 +42,11 @@ func TestCatStreams(t *testing.T) {
 		}
 		return fail
 	})
-	if out := w.run(t, 0, "cat", "a/b@head~1"); out != "bytes" {
+	if out := w.run(t, 0, "history", "cat", "a/b@head~1"); out != "bytes" {
 		t.Errorf("got %q", out)
 	}
 	fail = errors.New("chunk lost")
-	w.run(t, 1, "cat", "a/b@head~1")
+	w.run(t, 1, "history", "cat", "a/b@head~1")
 	if !strings.Contains(w.err.String(), "the output is incomplete") {
 		t.Errorf("stderr %q", w.err.String())
 	}

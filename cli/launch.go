@@ -135,13 +135,13 @@ func startTray(a *app, home string) error {
 	if runtime.GOOS != "linux" && runtime.GOOS != "windows" {
 		return nil
 	}
-	cmd := exec.Command(a.node.Program, "--home", home, "tray")
+	cmd := exec.Command(a.node.Program, "--home", home, "service", "tray")
 	// A service's children end with it, and inherit a sandbox in which no browser runs.
 	unit, _ := autostart.Self(a.env.getenv).Unit()
 	inSession := unit == "" && a.env.hasDisplay() && a.env.getenv("SSH_CONNECTION") == ""
 	if systemdRun, err := exec.LookPath("systemd-run"); err == nil && !inSession {
 		cmd = exec.Command(systemdRun, "--user", "--collect", "--unit=app-lockstep-"+rand.Text(),
-			"--property=KillMode=process", "--setenv=LOCKSTEP_HOME="+home, a.node.Program, "tray")
+			"--property=KillMode=process", "--setenv=LOCKSTEP_HOME="+home, a.node.Program, "service", "tray")
 	}
 	cmd.Dir = home // so that the working directory can be unmounted
 	cmd.SysProcAttr = detachedProcess()

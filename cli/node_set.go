@@ -15,7 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
-// nodeSetting declares one key of `node set`.
+// nodeSetting declares one key of `machine set`.
 type nodeSetting struct {
 	key string
 	// values lists the valid values, separated by "|", or is a placeholder.
@@ -129,7 +129,7 @@ func putNodeSetting(r *api.NodeSetRequest, setting string) error {
 	return badUsage("invalid setting %q: use %s", setting, strings.Join(forms, " or "))
 }
 
-// completeNodeSetting completes KEY=VALUE for `node set`, given the settings already typed.
+// completeNodeSetting completes KEY=VALUE for `machine set`, given the settings already typed.
 func completeNodeSetting(settings []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 	var keys, pairs []string
 	for _, s := range nodeSettings {
@@ -151,7 +151,7 @@ func completeNodeSetting(settings []string, toComplete string) ([]string, cobra.
 	}), directive
 }
 
-// newNodeVoteCommand returns a shorthand for `node set NAME vote=VOTE`.
+// newNodeVoteCommand returns a shorthand for `machine set NAME vote=VOTE`.
 func newNodeVoteCommand(a *app, name, vote, summary string) *cobra.Command {
 	return &cobra.Command{
 		Use:   name + " NAME",

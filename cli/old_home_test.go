@@ -23,8 +23,8 @@ func TestHomeFromBeforeFirstReleaseIsLeftUntouched(t *testing.T) {
 	}
 
 	for _, command := range []string{
-		"daemon", "daemon --log-to-file", "up", "up --detach", "status", "doctor", "config", "join TOKEN", "recover --dry-run",
-		"init", "backup recover /backup",
+		"daemon", "daemon --log-to-file", "up", "up --detach", "status", "doctor", "config", "machine join TOKEN", "recover --dry-run",
+		"machine init", "backup recover /backup",
 	} {
 		var out bytes.Buffer
 		deps := cli.System()

@@ -81,7 +81,7 @@ func TestProgressOfDownload(t *testing.T) {
 	source.ptmx.WriteString("\n")
 	source.await("in sync")
 	home, token := t.TempDir(), regexp.MustCompile(`lockstep1-\S+`).Find(source.output)
-	if out, err := exec.Command("lockstep", "--home", home, "join", string(token), "--name", "b", "--listen", "127.0.0.1:0").CombinedOutput(); err != nil {
+	if out, err := exec.Command("lockstep", "--home", home, "machine", "join", string(token), "--name", "b", "--listen", "127.0.0.1:0").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	config, err := os.ReadFile(filepath.Join(home, "config.toml"))
@@ -125,10 +125,10 @@ func TestProgressOfDownload(t *testing.T) {
 func TestProgressOfCommands(t *testing.T) {
 	t.Parallel()
 	for command, want := range map[string]string{
-		"cat docs:f@7":            `cat 50% .* 512 KiB of 1.0 MiB`,
+		"history cat docs:f@7":    `cat 50% .* 512 KiB of 1.0 MiB`,
 		"restore docs@7 --to out": `restore 47% .* 0 of 1 file`,
-		"verify":                  `verify 50% .* packs`,
-		"gc":                      `gc . \d+s`,
+		"history verify":          `verify 50% .* packs`,
+		"history gc":              `gc . \d+s`,
 		"rollback docs@7":         `rollback . \d+s`,
 	} {
 		t.Run(command, func(t *testing.T) {

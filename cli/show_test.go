@@ -46,7 +46,7 @@ func TestShow(t *testing.T) {
 		}
 		return err
 	})
-	out := w.run(t, 0, "show", "docs@12")
+	out := w.run(t, 0, "history", "show", "docs@12")
 	want := "revision  docs@12, docs@v1\ntime      " + output.Time(commitTime) + "\nby        laptop (rollback to revision 7)\nmessage   undo\\u001b\nhash      abcd\n\n" +
 		"ACTION      KIND               SIZE  PATH\n" +
 		"create      file            2.0 KiB  a\\nb\n" +
@@ -68,10 +68,10 @@ func TestShow(t *testing.T) {
 		Tags     []string
 		List     []api.PathChange
 	}
-	if err := json.Unmarshal([]byte(w.run(t, 0, "show", "docs@12", "--json")), &doc); err != nil || doc.Folder != "docs" || doc.Revision != 12 || len(doc.List) != 5 || !doc.List[2].MovedWithParent {
+	if err := json.Unmarshal([]byte(w.run(t, 0, "history", "show", "docs@12", "--json")), &doc); err != nil || doc.Folder != "docs" || doc.Revision != 12 || len(doc.List) != 5 || !doc.List[2].MovedWithParent {
 		t.Errorf("%+v, %v", doc, err)
 	}
-	w.run(t, 2, "show", "docs")
-	w.run(t, 2, "show", "docs@12", "-n", "-1")
-	w.run(t, 1, "show", "docs@13")
+	w.run(t, 2, "history", "show", "docs")
+	w.run(t, 2, "history", "show", "docs@12", "-n", "-1")
+	w.run(t, 1, "history", "show", "docs@13")
 }

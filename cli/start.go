@@ -45,11 +45,12 @@ func newInitCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Create a new cluster with this machine as its first member",
-		Long: `Set up this machine in a new cluster, without starting the daemon. Lockstep's
-home directory (--home) must not be set up already. You do not need this command
-if you use "lockstep up".`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runInit(cmd.Context(), a, o) },
+		Long: `Set up this machine in a new cluster, without starting the daemon. This is for
+scripts that provision machines; "lockstep up" does it for you. Lockstep's home
+directory (--home) must not be set up already.`,
+		Example: "  lockstep machine init --name nas\n  lockstep service install",
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return runInit(cmd.Context(), a, o) },
 	}
 	o.flags(cmd, "name")
 	return cmd

@@ -91,7 +91,7 @@ func TestDiffContinuesPastOfflineContent(t *testing.T) {
 		_, err := io.WriteString(start(api.CatInfo{Size: 2}), "x\n")
 		return err
 	})
-	if out := w.run(t, 1, "diff", "docs:@2", "--stat"); !strings.Contains(out, "unavailable") || !strings.Contains(out, "+1 -0") {
+	if out := w.run(t, 1, "history", "diff", "docs:@2", "--stat"); !strings.Contains(out, "unavailable") || !strings.Contains(out, "+1 -0") {
 		t.Error(out)
 	}
 	if got := w.err.String(); !strings.Contains(got, "away.txt@1") || !strings.Contains(got, "nas") {

@@ -27,29 +27,29 @@ func TestTagsCommands(t *testing.T) {
 		}
 		return []api.Tag{{Name: "v1", Folder: "docs", Revision: 4, Node: "a"}}, nil
 	})
-	if out := w.run(t, 0, "tag", "v1"); !strings.HasPrefix(out, "docs@v1 is revision 4, committed ") || req.Target.Folder != "docs" || req.Rev.Kind != api.RevHead {
+	if out := w.run(t, 0, "history", "tag", "v1"); !strings.HasPrefix(out, "docs@v1 is revision 4, committed ") || req.Target.Folder != "docs" || req.Rev.Kind != api.RevHead {
 		t.Errorf("output %q, request %+v", out, req)
 	}
-	if w.run(t, 0, "tag", "v1", "docs@yesterday 14:00"); req.Rev.Kind != api.RevTime {
+	if w.run(t, 0, "history", "tag", "v1", "docs@yesterday 14:00"); req.Rev.Kind != api.RevTime {
 		t.Errorf("unexpected request %+v", req)
 	}
-	if out := w.run(t, 0, "tag", "--delete", "v1", "docs"); out != "deleted tag docs@v1 (revision 4)\n" || !req.Remove {
+	if out := w.run(t, 0, "history", "tag", "--delete", "v1", "docs"); out != "deleted tag docs@v1 (revision 4)\n" || !req.Remove {
 		t.Errorf("output %q, request %+v", out, req)
 	}
 	for _, args := range [][]string{{"12"}, {"head"}, {"head~1"}, {"2h ago", "docs"}, {"monday"}, {"V1"}, {"--delete", "v1", "docs@3"}, {}} {
-		w.run(t, 2, append([]string{"tag"}, args...)...)
+		w.run(t, 2, append([]string{"history", "tag"}, args...)...)
 	}
-	if out := w.run(t, 0, "tags"); !strings.Contains(out, "docs@v1") {
+	if out := w.run(t, 0, "history", "tags"); !strings.Contains(out, "docs@v1") {
 		t.Errorf("%q", out)
 	}
-	if out := w.run(t, 0, "tags", "none"); out != "" || !strings.Contains(w.err.String(), "no tags") {
+	if out := w.run(t, 0, "history", "tags", "none"); out != "" || !strings.Contains(w.err.String(), "no tags") {
 		t.Errorf("%q", out)
 	}
 	var list []api.Tag
-	if err := json.Unmarshal([]byte(w.run(t, 0, "tags", "docs:", "--json")), &list); err != nil || len(list) != 1 {
+	if err := json.Unmarshal([]byte(w.run(t, 0, "history", "tags", "docs:", "--json")), &list); err != nil || len(list) != 1 {
 		t.Errorf("%v, %v", list, err)
 	}
-	w.run(t, 2, "tags", "Not/a/name")
+	w.run(t, 2, "history", "tags", "Not/a/name")
 }
 
 func TestCheckTag(t *testing.T) {

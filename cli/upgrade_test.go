@@ -41,19 +41,19 @@ func TestOpenHomeOfFirstRelease(t *testing.T) {
 
 	t.Log("the queued saves are committed")
 	c.start("a")
-	c.run("a", "node", "set", "b", "address="+address) // The ports differ from those in the archive.
+	c.run("a", "machine", "set", "b", "address="+address) // The ports differ from those in the archive.
 	c.waitForTree(saved, "a", "b")
 	c.checkOldHistory("a")
 	for i, want := range []string{"queued, then replaced\n", "queued last\n"} {
 		version := fmt.Sprintf("docs:letters/letter@%d", len(c.oldLog())+1+i)
-		if got := c.run("a", "cat", version); got != want {
+		if got := c.run("a", "history", "cat", version); got != want {
 			t.Errorf("%s is %q, want %q", version, got, want)
 		}
 	}
 
 	t.Log("syncing goes on")
 	c.run("b", "conflicts", "resolve", "docs#1", "--keep", "other")
-	if got := c.run("b", "cat", "docs:shared@head"); got != "from b\n" {
+	if got := c.run("b", "history", "cat", "docs:shared@head"); got != "from b\n" {
 		t.Errorf("the resolved file is %q", got)
 	}
 	for _, name := range []string{"a", "b"} {
@@ -68,13 +68,13 @@ func TestOpenHomeOfFirstRelease(t *testing.T) {
 	c.check(os.MkdirAll(c.path("c", "home"), 0o700))
 	c.check(os.Mkdir(c.path("c", "docs"), 0o755))
 	c.check(os.WriteFile(c.path("c", "home", "config.toml"), []byte("mdns = false\nui_listen = \"off\"\n"), 0o600))
-	c.run("c", "join", invite.Token, "--name", "c", "--listen", "127.0.0.1:0")
+	c.run("c", "machine", "join", invite.Token, "--name", "c", "--listen", "127.0.0.1:0")
 	c.start("c")
 	c.eventually("c", "folder", "add", c.path("c", "docs"), "--name", "docs")
 	c.waitForTree(c.tree("a/docs"), "c")
 	c.checkOldHistory("c")
 	for _, name := range []string{"a", "b"} {
-		c.run(name, "verify")
+		c.run(name, "history", "verify")
 	}
 }
 

@@ -30,7 +30,7 @@ func TestVerify(t *testing.T) {
 		}
 		return res, nil
 	})
-	out := w.run(t, 0, "verify")
+	out := w.run(t, 0, "history", "verify")
 	for _, want := range []string{"checked 2 files (3.0 MiB), 1 pack (9 objects), 4 revisions, 5 versions\n", "skipped 1 file being modified", "skipped the content of 3 versions from machine b, which this machine",
 		"\ndocs: 2 paths not synced yet (not corruption; see `lockstep status`)\n", "\npics: revision 9 not synced yet (not corruption; see `lockstep status`)\n", "no problems found\n"} {
 		if !strings.Contains(out, want) {
@@ -42,24 +42,24 @@ func TestVerify(t *testing.T) {
 		{Part: api.PartPack, Pack: "00000001.pack", Message: "1 bad chunk", Repaired: true, Note: "fetched again"},
 	}
 	res.Problems, res.Unrepaired = 2, 1
-	out = w.run(t, 5, "verify", "docs:")
+	out = w.run(t, 5, "history", "verify", "docs:")
 	if req != (api.VerifyRequest{Folder: "docs"}) || !strings.Contains(out, "corrupt  file docs:a\\nb: hash mismatch\nrepaired pack 00000001.pack: 1 bad chunk\n         -> fetched again\n") {
 		t.Errorf("%+v: %s", req, out)
 	}
 	if got := w.err.String(); !strings.HasPrefix(got, "lockstep: verify: 2 problems found; ") || !strings.Contains(got, "--repair") {
 		t.Errorf("stderr %q", got)
 	}
-	w.run(t, 5, "verify", "--repair")
+	w.run(t, 5, "history", "verify", "--repair")
 	var doc struct {
 		Unrepaired int
 		Found      []api.VerifyProblem
 	}
-	if err := json.Unmarshal([]byte(w.run(t, 5, "verify", "--json")), &doc); err != nil || doc.Unrepaired != 1 || len(doc.Found) != 2 {
+	if err := json.Unmarshal([]byte(w.run(t, 5, "history", "verify", "--json")), &doc); err != nil || doc.Unrepaired != 1 || len(doc.Found) != 2 {
 		t.Errorf("%+v, %v", doc, err)
 	}
 	res.Unrepaired = 0
-	w.run(t, 0, "verify", "--repair")
-	w.run(t, 5, "verify")
+	w.run(t, 0, "history", "verify", "--repair")
+	w.run(t, 5, "history", "verify")
 }
 
 func TestVerifyRecommendsNoRepairForBackup(t *testing.T) {
@@ -69,7 +69,7 @@ func TestVerifyRecommendsNoRepairForBackup(t *testing.T) {
 		problem := api.VerifyProblem{Part: api.PartBackup, Pack: "offsite", Message: "an object is corrupt"}
 		return api.VerifyResult{Problems: 1, Unrepaired: 1}, emit(api.VerifyItem{Problem: &problem})
 	})
-	w.run(t, 5, "verify")
+	w.run(t, 5, "history", "verify")
 	if got := w.err.String(); strings.Contains(got, "--repair") || !strings.Contains(got, "backup ls") {
 		t.Errorf("stderr %q", got)
 	}
@@ -118,7 +118,7 @@ func TestVerifyFailsForAFolderThatIsStoredElsewhere(t *testing.T) {
 	api.OpVerify.Handle(w.fake, func(context.Context, api.VerifyRequest, func(api.VerifyItem) error) (api.VerifyResult, error) {
 		return api.VerifyResult{Revisions: 4, Versions: 4, OnPeers: []api.VerifyPeer{{Node: "desk", Online: true, Versions: 4}}}, nil
 	})
-	out := w.run(t, 1, "verify", "docs")
+	out := w.run(t, 1, "history", "verify", "docs")
 	if strings.Contains(out, "no problems found") || !strings.Contains(w.err.String(), "on desk") {
 		t.Errorf("got %q and %q", out, w.err.String())
 	}

@@ -71,7 +71,7 @@ func (r *run) withoutQuorum(ctx context.Context) (string, error) {
 // setVotes sets whether b and c may order changes.
 func (r *run) setVotes(ctx context.Context, vote string) error {
 	for _, n := range []*harness.Node{r.b, r.c} {
-		if _, err := r.command(ctx, r.a, "node", "set", n.Name, "vote="+vote); err != nil {
+		if _, err := r.command(ctx, r.a, "machine", "set", n.Name, "vote="+vote); err != nil {
 			return err
 		}
 	}

@@ -130,7 +130,7 @@ func startLockstepArchiver(ctx context.Context, r *runner, server *s3test.Server
 	if err := addNodes(ctx, c, 1); err != nil {
 		return s, err
 	}
-	res, err := c.Nodes[0].Run(ctx, "remote", "add", "bench", server.URL("bench"), "--endpoint", server.Endpoint, "--json")
+	res, err := c.Nodes[0].Run(ctx, "backup", "add", "bench", server.URL("bench"), "--endpoint", server.Endpoint, "--json")
 	if err := errors.Join(err, json.Unmarshal([]byte(res.Stdout), &s.added)); err != nil {
 		return s, fmt.Errorf("add the remote: %w: %s", err, res.Stderr)
 	}
@@ -143,7 +143,7 @@ func (s *lockstepArchiver) upload(ctx context.Context) error {
 
 func (s *lockstepArchiver) download(ctx context.Context, c *commands, dir string) error {
 	return c.run(ctx, "", append(s.server.Env(), "LOCKSTEP_RECOVERY_KEY="+s.added.Key), s.binary, "--home", filepath.Join(dir, "home"),
-		"remote", "recover", s.added.URL, "--endpoint", s.server.Endpoint, "--to", dir, "--listen", "127.0.0.1:0")
+		"backup", "recover", s.added.URL, "--endpoint", s.server.Endpoint, "--to", dir, "--listen", "127.0.0.1:0")
 }
 
 // resticArchiver uses restic's default settings.

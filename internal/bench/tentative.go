@@ -51,7 +51,7 @@ func tentative(ctx context.Context, r *runner) (err error) {
 	s := r.s.(*lockstepSession)
 	o := &outage{r: r, c: s.c, laptops: s.c.Nodes[:2], voter: s.c.Nodes[2]}
 	for _, n := range o.laptops {
-		if err := s.run(ctx, "", nil, s.binary, "--home", o.voter.Home, "node", "set", n.Name, "vote=never"); err != nil {
+		if err := s.run(ctx, "", nil, s.binary, "--home", o.voter.Home, "machine", "set", n.Name, "vote=never"); err != nil {
 			return err
 		}
 	}

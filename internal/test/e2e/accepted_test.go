@@ -95,32 +95,32 @@ func TestAcceptBesideAFolderOfTheSameName(t *testing.T) {
 	s.checkSyncs()
 
 	for _, target := range []string{"docs-a:down1", filepath.Join(s.dir, "down1")} {
-		if got := lockstep(t, ctx, guest, 0, "cat", target+"@head").Stdout; got != "down1" {
+		if got := lockstep(t, ctx, guest, 0, "history", "cat", target+"@head").Stdout; got != "down1" {
 			t.Errorf("cat %s: %q", target, got)
 		}
 	}
-	lockstep(t, ctx, guest, 0, "cat", "docs:private@head")
+	lockstep(t, ctx, guest, 0, "history", "cat", "docs:private@head")
 	lockstep(t, ctx, guest, 0, "status", "--check")
-	lockstep(t, ctx, guest, 0, "verify")
-	lockstep(t, ctx, guest, 0, "gc")
+	lockstep(t, ctx, guest, 0, "history", "verify")
+	lockstep(t, ctx, guest, 0, "history", "gc")
 	for _, args := range [][]string{{"status"}, {"status", "--space"}, {"folder", "ls"}, {"share", "ls"}} {
 		if out := lockstep(t, ctx, guest, 0, args...).Stdout; !strings.Contains(out, "docs-a") {
 			t.Errorf("%q lacks the share:\n%s", args, out)
 		}
 	}
 	must(t, harness.Until(ctx, "the share's events", func() error {
-		if out := lockstep(t, ctx, guest, 0, "events", "--since", "0", "--no-follow").Stdout; !strings.Contains(out, "docs-a") {
+		if out := lockstep(t, ctx, guest, 0, "service", "events", "--since", "0", "--no-follow").Stdout; !strings.Contains(out, "docs-a") {
 			return errors.New(out)
 		}
 		return nil
 	}))
-	checkFails(t, ctx, guest, 1, []string{"only the owner"}, "tag", "mine", "docs-a")
+	checkFails(t, ctx, guest, 1, []string{"only the owner"}, "history", "tag", "mine", "docs-a")
 	checkFails(t, ctx, guest, 1, []string{"already the synced folder"}, "folder", "add", s.dir, "--name", "again")
 
 	lockstep(t, ctx, guest, 0, "folder", "rm", "docs-a")
 	lockstep(t, ctx, guest, 0, "folder", "add", s.dir, "--name", "docs-a")
 	lockstep(t, ctx, guest, 0, "wait")
-	lockstep(t, ctx, guest, 0, "cat", "docs-a:down1@head")
+	lockstep(t, ctx, guest, 0, "history", "cat", "docs-a:down1@head")
 }
 
 func TestAcceptOnAFreshMachine(t *testing.T) {
@@ -157,10 +157,10 @@ func TestShareOutlivesItsProcessesAndTheCluster(t *testing.T) {
 	s.checkSyncs()
 
 	before := s.process().Pid
-	lockstep(t, ctx, guest, 0, "leave", "--yes", "--force")
+	lockstep(t, ctx, guest, 0, "machine", "leave", "--yes", "--force")
 	s.checkSyncs()
 	other := startCluster(t, ctx, 1, withoutProxies).Nodes[0]
-	lockstep(t, ctx, guest, 0, "join", strings.TrimSpace(lockstep(t, ctx, other, 0, "invite").Stdout), "--yes")
+	lockstep(t, ctx, guest, 0, "machine", "join", strings.TrimSpace(lockstep(t, ctx, other, 0, "invite").Stdout), "--yes")
 	s.checkSyncs()
 	if after := s.process().Pid; after != before {
 		t.Errorf("process %d was replaced by %d", before, after)

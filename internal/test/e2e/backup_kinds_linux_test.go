@@ -31,7 +31,7 @@ type kindTest struct {
 func (k *kindTest) options(o *harness.Options) { o.Env, o.Direct = k.env, true }
 
 func (k *kindTest) addCommand(flags ...string) []string {
-	return slices.Concat([]string{"remote", "add", "spare"}, k.location, flags)
+	return slices.Concat([]string{"backup", "add", "spare"}, k.location, flags)
 }
 
 func (k *kindTest) start(t *testing.T) *harness.Node {
@@ -51,7 +51,7 @@ func (k *kindTest) recoverTree(want harness.Tree, flags ...string) *harness.Node
 	k.t.Helper()
 	n, err := newCluster(k.t, k.options).NewNode("a")
 	must(k.t, err)
-	command := []string{"remote", "recover", "--key-file", k.keyFile, "--to", n.Tree, "--listen", "127.0.0.1:0"}
+	command := []string{"backup", "recover", "--key-file", k.keyFile, "--to", n.Tree, "--listen", "127.0.0.1:0"}
 	k.run(n, slices.Concat(command, k.location, flags)...)
 	n.Tree = filepath.Join(n.Tree, folderName)
 	if d := harness.Diff(want, snapshot(k.t, n)); len(d) > 0 {
@@ -131,31 +131,31 @@ func (k *kindTest) checkLifeCycle(t *testing.T, point string) {
 
 	wrong, err := repository.NewKey()
 	must(t, errors.Join(err, os.WriteFile(k.keyFile+".wrong", []byte(wrong), 0o600)))
-	list := append([]string{"remote", "recover", "--list", "--key-file", k.keyFile + ".wrong"}, k.location...)
+	list := append([]string{"backup", "recover", "--list", "--key-file", k.keyFile + ".wrong"}, k.location...)
 	checkFails(t, k.ctx, a, 1, []string{"wrong recovery key"}, list...)
 	n := k.recoverTree(want)
 	must(t, n.Start(k.ctx))
 	k.run(n, "wait", folderName, "--copies", "2")
 	checkVersions(t, k.ctx, n, "file", current, old)
-	k.run(n, "verify")
-	k.run(n, "gc", "--now", "--yes")
+	k.run(n, "history", "verify")
+	k.run(n, "history", "gc", "--now", "--yes")
 	k.await(n, "")
 
 	t.Log("verify finds damage and repairs it")
 	k.commit(n, "secret", 5, 2<<20)
 	k.run(n, "wait", folderName, "--copies", "2")
 	k.corruptLargest()
-	if out, _ := n.Run(k.ctx, "verify", "--repair"); !containsWords(out.Stdout, "uploaded its content again") {
+	if out, _ := n.Run(k.ctx, "history", "verify", "--repair"); !containsWords(out.Stdout, "uploaded its content again") {
 		t.Fatalf("verify printed: %s%s", out.Stdout, out.Stderr)
 	}
-	k.run(n, "verify")
+	k.run(n, "history", "verify")
 	k.recoverTree(snapshot(t, n), "--read-only") // The damaged pack is still there.
 
 	t.Log("a purge leaves neither the file nor the upload that was cut off")
 	must(t, os.Remove(treePath(n, "secret")))
 	k.run(n, "wait", folderName)
-	k.run(n, "purge", folderName+":secret", "--yes")
-	k.run(n, "gc", "--now", "--yes")
+	k.run(n, "history", "purge", folderName+":secret", "--yes")
+	k.run(n, "history", "gc", "--now", "--yes")
 	k.await(n, "")
 	if size, _ := k.stored(); size > 512<<10 {
 		t.Errorf("the remote still has %d bytes", size)
@@ -194,7 +194,7 @@ func (k *kindTest) checkUnplugging(t *testing.T, unplug, plug func() error) {
 		}))
 		k.run(a, "wait", folderName, "--copies", "1")
 		k.run(a, "status", "--check")
-		if out := k.run(a, "verify"); !strings.Contains(out, "skipped backup spare") {
+		if out := k.run(a, "history", "verify"); !strings.Contains(out, "skipped backup spare") {
 			t.Errorf("verify printed: %s", out)
 		}
 	}
@@ -206,7 +206,7 @@ func (k *kindTest) checkUnplugging(t *testing.T, unplug, plug func() error) {
 	k.commit(a, "meanwhile", 2, 1<<20)
 	restartAll(t, k.ctx, k.Cluster)
 	checkCalm()
-	if list := decode[[]api.Backup](t, k.run(a, "remote", "ls", "--json")); list[0].Behind != 1 {
+	if list := decode[[]api.Backup](t, k.run(a, "backup", "ls", "--json")); list[0].Behind != 1 {
 		t.Errorf("got %+v, want it one revision behind", list)
 	}
 	checkFails(t, k.ctx, a, 1, []string{"plug it in"}, k.addCommand()...)
@@ -240,17 +240,17 @@ func TestBackupDirectoryPlace(t *testing.T) {
 		parent + "/usb/backups": "plugged in",
 		k.dir:                   "--key-file",
 	} {
-		checkFails(t, k.ctx, a, 1, []string{message}, "remote", "add", "other", dir)
+		checkFails(t, k.ctx, a, 1, []string{message}, "backup", "add", "other", dir)
 	}
 	checkFails(t, k.ctx, a, 1, []string{"contains the backup spare"}, "folder", "add", parent, "--name", "other")
 
 	t.Log("the disk comes back under another path")
 	must(t, os.Rename(k.dir, k.dir+"2"))
 	k.commit(a, "later", 2, 1000)
-	k.run(a, "remote", "add", "spare", k.dir+"2")
+	k.run(a, "backup", "add", "spare", k.dir+"2")
 	k.await(a, "")
-	k.run(a, "remote", "rm", "spare")
-	if list := decode[[]api.Backup](t, k.run(a, "remote", "ls", "--json")); len(list) != 0 {
+	k.run(a, "backup", "rm", "spare")
+	if list := decode[[]api.Backup](t, k.run(a, "backup", "ls", "--json")); len(list) != 0 {
 		t.Errorf("remotes after the removal: %+v", list)
 	}
 }

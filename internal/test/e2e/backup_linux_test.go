@@ -51,7 +51,7 @@ func (r *backupTest) run(n *harness.Node, args ...string) string {
 // add runs `backup add` with additional environment variables, and checks that it prints want.
 func (r *backupTest) add(n *harness.Node, want string, env ...string) (key string) {
 	r.t.Helper()
-	cmd := exec.CommandContext(r.ctx, binary, "--home", n.Home, "--json", "remote", "add", "offsite", r.s3.URL("p"), "--endpoint", r.s3.Endpoint)
+	cmd := exec.CommandContext(r.ctx, binary, "--home", n.Home, "--json", "backup", "add", "offsite", r.s3.URL("p"), "--endpoint", r.s3.Endpoint)
 	cmd.Env = append(r.s3.Env(), env...)
 	out, err := cmd.CombinedOutput()
 	if !strings.Contains(string(out), want) {
@@ -138,7 +138,7 @@ func TestBackupSecretsAndTakeover(t *testing.T) {
 	restartAll(t, r.ctx, r.Cluster)
 	r.run(a, "folder", "rm", folderName) // The writer need not sync the folder.
 	content := r.commit(b, "confidential-name", 1, 3<<20)
-	checkFails(t, r.ctx, a, 2, []string{"s3://BUCKET/PREFIX"}, "remote", "add", "offsite", "bucket")
+	checkFails(t, r.ctx, a, 2, []string{"s3://BUCKET/PREFIX"}, "backup", "add", "offsite", "bucket")
 	r.add(a, "denied", "AWS_SECRET_ACCESS_KEY=wrong")
 	key := r.add(a, "created")
 	r.add(a, "denied", "AWS_SECRET_ACCESS_KEY=wrong")
@@ -148,7 +148,7 @@ func TestBackupSecretsAndTakeover(t *testing.T) {
 	r.await(b, "")
 	waitScrape(t, r.ctx, metrics, 200, `lockstep_remote_up{remote="offsite",writer="a"} 1`)
 	before, _ := r.objects()
-	r.run(b, "tag", "confidential-tag", folderName)
+	r.run(b, "history", "tag", "confidential-tag", folderName)
 	r.run(b, "wait", folderName, "--copies", "2")
 	objects, size := r.objects()
 	if maps.EqualFunc(before, objects, bytes.Equal) || size < len(content) {
@@ -164,7 +164,7 @@ func TestBackupSecretsAndTakeover(t *testing.T) {
 	for _, n := range r.Nodes {
 		doctor, _ := n.Run(r.ctx, "doctor", "--json")
 		secrets := []string{key, r.s3.AccessKey, r.s3.SecretKey}
-		r.checkAbsent("the status", []byte(r.run(n, "status", "--json")+r.run(n, "remote", "ls")+doctor.Stdout), secrets...)
+		r.checkAbsent("the status", []byte(r.run(n, "status", "--json")+r.run(n, "backup", "ls")+doctor.Stdout), secrets...)
 		// This covers the Raft log and the daemon's log.
 		must(t, filepath.WalkDir(filepath.Dir(n.Home), func(path string, _ fs.DirEntry, _ error) error {
 			if data, _ := os.ReadFile(path); path != filepath.Join(a.Home, "remotes.json") {
@@ -190,7 +190,7 @@ func TestBackupSecretsAndTakeover(t *testing.T) {
 	untilStatus(t, r.ctx, a, "one row for the backup", func(st api.Status) bool {
 		return len(st.Backups) == 1 && st.Backups[0].Writer == b.Name
 	})
-	r.run(a, "remote", "rm", "offsite")
+	r.run(a, "backup", "rm", "offsite")
 	r.commit(b, "later", 2, 1000)
 	r.run(b, "wait", folderName, "--copies", "2")
 
@@ -199,18 +199,18 @@ func TestBackupSecretsAndTakeover(t *testing.T) {
 	must(t, a.Stop(r.ctx))
 	writeFile(t, b, "queued", []byte("offline"))
 	must(t, harness.Until(r.ctx, "the remote to be behind", func() error {
-		if list := decode[[]api.Backup](t, r.run(b, "remote", "ls", "--json")); list[0].State != api.BackupBehind {
+		if list := decode[[]api.Backup](t, r.run(b, "backup", "ls", "--json")); list[0].State != api.BackupBehind {
 			return fmt.Errorf("%+v", list)
 		}
 		return nil
 	}))
 	must(t, a.Start(r.ctx))
 	r.run(b, "wait", folderName)
-	r.run(b, "remote", "rm", "offsite")
+	r.run(b, "backup", "rm", "offsite")
 	if _, now := r.objects(); now < len(content) || now > size+1<<20 {
 		t.Errorf("the bucket had %d bytes, and has %d after the takeover and removal", size, now)
 	}
-	if list := decode[[]api.Backup](t, r.run(b, "remote", "ls", "--json")); len(list) != 0 {
+	if list := decode[[]api.Backup](t, r.run(b, "backup", "ls", "--json")); len(list) != 0 {
 		t.Errorf("remotes after the removal: %+v", list)
 	}
 }
@@ -225,15 +225,15 @@ func TestBackupHoldsOnlyCopy(t *testing.T) {
 	r.evict(1 << 20)
 	r.await(b, "")
 	for _, n := range r.Nodes {
-		r.run(n, "verify")
+		r.run(n, "history", "verify")
 		checkVersions(t, r.ctx, n, "file", current, old)
 	}
-	checkFails(t, r.ctx, a, 1, []string{"only confirmed copy", "--force"}, "remote", "rm", "offsite")
+	checkFails(t, r.ctx, a, 1, []string{"only confirmed copy", "--force"}, "backup", "rm", "offsite")
 
 	// A server that hangs delays only the reads that need it.
 	must(t, r.s3.Process.Signal(syscall.SIGSTOP))
-	r.run(b, "tag", "hanging", folderName)
-	checkFails(t, r.ctx, b, 1, []string{"backup ls"}, "cat", folderName+":file@"+first)
+	r.run(b, "history", "tag", "hanging", folderName)
+	checkFails(t, r.ctx, b, 1, []string{"backup ls"}, "history", "cat", folderName+":file@"+first)
 	r.await(b, reason.BackupUnreachable.Code())
 	lockstep(t, r.ctx, b, 5, "status", "--check")
 	must(t, a.Stop(r.ctx))
@@ -249,7 +249,7 @@ func TestBackupHoldsOnlyCopy(t *testing.T) {
 	if got, _ := os.ReadFile(treePath(b, "file")); string(got) != old {
 		t.Error("the rollback installed the wrong content")
 	}
-	r.run(a, "remote", "rm", "offsite", "--force")
+	r.run(a, "backup", "rm", "offsite", "--force")
 }
 
 func TestBackupInterruptedUpload(t *testing.T) {
@@ -287,7 +287,7 @@ func TestBackupInterruptedUpload(t *testing.T) {
 	r.run(a, "wait", folderName, "--copies", "2")
 	r.evict(1 << 20)
 	r.await(a, "")
-	r.run(a, "verify")
+	r.run(a, "history", "verify")
 	checkVersions(t, r.ctx, a, "file", current, second, first)
 }
 
@@ -296,7 +296,7 @@ func (r *backupTest) recoverNode(key string, code int, env []string, flags ...st
 	r.t.Helper()
 	n, err := newCluster(r.t, func(o *harness.Options) { o.Direct = true }).NewNode("a")
 	must(r.t, err)
-	args := []string{"--home", n.Home, "remote", "recover", r.s3.URL("p") + "/", "--endpoint", r.s3.Endpoint, "--to", n.Tree, "--listen", "127.0.0.1:0"}
+	args := []string{"--home", n.Home, "backup", "recover", r.s3.URL("p") + "/", "--endpoint", r.s3.Endpoint, "--to", n.Tree, "--listen", "127.0.0.1:0"}
 	cmd := exec.CommandContext(r.ctx, binary, append(args, flags...)...)
 	cmd.Env = slices.Concat(r.s3.Env(), env, []string{"LOCKSTEP_RECOVERY_KEY=" + key})
 	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code {
@@ -317,7 +317,7 @@ func TestBackupKeepsNewerHistory(t *testing.T) {
 	must(t, a.Stop(r.ctx))
 	r.recoverNode(key, -1, []string{"LOCKSTEP_FAILPOINTS=chunks.pack.written=kill"})
 	must(t, a.Start(r.ctx))
-	r.run(a, "verify")
+	r.run(a, "history", "verify")
 
 	t.Log("the cluster reclaims a bucket whose history has not changed")
 	must(t, a.Stop(r.ctx))
@@ -355,12 +355,12 @@ func TestBackupSnapshotDuringBacklog(t *testing.T) {
 	r := newBackupTest(t, 1)
 	a := r.Nodes[0]
 	old := r.commit(a, "file", 1, 1000)
-	r.run(a, "tag", "old", folderName)
+	r.run(a, "history", "tag", "old", folderName)
 	key := r.add(a, "created")
 	r.await(a, "")
 	// interrupt replaces the file with a large one, and kills the writer after its next snapshot.
 	interrupt := func(seed byte) {
-		r.run(a, "remote", "rm", "offsite", "--force")
+		r.run(a, "backup", "rm", "offsite", "--force")
 		r.commit(a, "file", seed, 40<<20)
 		runGC(t, r.ctx, a)
 		// Only the snapshot uploads.
@@ -371,7 +371,7 @@ func TestBackupSnapshotDuringBacklog(t *testing.T) {
 	interrupt(2)
 	n := r.recoverNode(key, 5, nil, "--read-only")
 	must(t, n.Start(r.ctx))
-	if r.run(n, "cat", folderName+":file@old") != old {
+	if r.run(n, "history", "cat", folderName+":file@old") != old {
 		t.Error("the older version was not recovered")
 	}
 	must(t, errors.Join(n.Stop(r.ctx), a.Start(r.ctx)))
@@ -475,12 +475,12 @@ func TestBackupSupersedesFormerMembers(t *testing.T) {
 	t.Log("the others remember it and pass it on after the writer has left")
 	rejoin := func(n *harness.Node) {
 		t.Helper()
-		r.run(n, "join", decode[api.Invite](t, r.run(recovered, "invite", "--json")).Token)
+		r.run(n, "machine", "join", decode[api.Invite](t, r.run(recovered, "invite", "--json")).Token)
 		awaitInSync(n)
 	}
 	rejoin(a)
 	r.run(a, "wait", "other")
-	if got := r.run(recovered, "cat", "other:file@head"); got != "in a new folder" {
+	if got := r.run(recovered, "history", "cat", "other:file@head"); got != "in a new folder" {
 		t.Errorf("the folder that the former cluster added has %q", got)
 	}
 	must(t, b.Stop(r.ctx))
@@ -489,14 +489,14 @@ func TestBackupSupersedesFormerMembers(t *testing.T) {
 	checkSuperseded(b, c)
 
 	t.Log("any member can choose to continue separately")
-	r.run(c, "remote", "rm", "offsite", "--force")
+	r.run(c, "backup", "rm", "offsite", "--force")
 	awaitInSync(b, c)
 
 	t.Log("rejoining loses no edits")
 	rejoin(b)
 	write(c, "queued")
 	rejoin(c)
-	r.run(a, "remote", "rm", "offsite")
+	r.run(a, "backup", "rm", "offsite")
 	for _, n := range []*harness.Node{a, b, c, recovered} {
 		r.run(n, "wait", "--all")
 	}

@@ -36,18 +36,18 @@ func TestRecoverFromBackup(t *testing.T) {
 	a := c.Nodes[0]
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "copies=3")
 	location := []string{server.URL("home"), "--endpoint", server.Endpoint}
-	added := decode[api.BackupAddResult](t, lockstep(t, ctx, a, 0, append([]string{"--json", "remote", "add", "cloud"}, location...)...).Stdout)
+	added := decode[api.BackupAddResult](t, lockstep(t, ctx, a, 0, append([]string{"--json", "backup", "add", "cloud"}, location...)...).Stdout)
 	saved := make(versionSet)
 	saved.fill(t, ctx, c.Nodes[1])
 	tagged := snapshot(t, a)
-	lockstep(t, ctx, a, 0, "tag", "first", folderName)
+	lockstep(t, ctx, a, 0, "history", "tag", "first", folderName)
 	saved.write(t, ctx, a, "f", "after the tag")
 	lockstep(t, ctx, a, 0, "wait", "--copies", "3")
 	want := snapshot(t, a)
 
 	keyFile := filepath.Join(t.TempDir(), "key")
 	command := func(more ...string) []string {
-		return slices.Concat([]string{"remote", "recover", "--key-file", keyFile, "--listen", "127.0.0.1:0"}, location, more)
+		return slices.Concat([]string{"backup", "recover", "--key-file", keyFile, "--listen", "127.0.0.1:0"}, location, more)
 	}
 	newMachine := func() (c *harness.Cluster, n *harness.Node, to string) {
 		c = newCluster(t, withKeys)

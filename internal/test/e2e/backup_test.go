@@ -44,7 +44,7 @@ func (k versionSet) write(t *testing.T, ctx context.Context, n *harness.Node, pa
 func (k versionSet) check(t *testing.T, ctx context.Context, n *harness.Node) {
 	t.Helper()
 	for name, want := range k {
-		if got := lockstep(t, ctx, n, 0, "cat", folderName+":"+name).Stdout; got != want {
+		if got := lockstep(t, ctx, n, 0, "history", "cat", folderName+":"+name).Stdout; got != want {
 			t.Errorf("%s: %s has wrong content (%d bytes)", n.Name, name, len(got))
 		}
 	}
@@ -217,7 +217,7 @@ func TestUpAfterRestoredHome(t *testing.T) {
 			t.Parallel()
 			ctx := testContext(t, 4*time.Minute)
 			c := startCluster(t, ctx, 3)
-			lockstep(t, ctx, c.Nodes[0], 0, "node", "set", "a", "server=true")
+			lockstep(t, ctx, c.Nodes[0], 0, "machine", "set", "a", "server=true")
 			must(t, c.WaitVoters(ctx, 1))
 			lost := c.Nodes[tt.lost]
 			survivors := slices.Delete(slices.Clone(c.Nodes), tt.lost, tt.lost+1)
@@ -254,7 +254,7 @@ func TestAdviceWhileServerIsRestored(t *testing.T) {
 	ctx := testContext(t, 4*time.Minute)
 	c := startCluster(t, ctx, 3)
 	server, first, second := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-	lockstep(t, ctx, server, 0, "node", "set", "a", "server=true")
+	lockstep(t, ctx, server, 0, "machine", "set", "a", "server=true")
 	must(t, c.WaitVoters(ctx, 1))
 	// Without a number, one copy would do until the server has rejoined, which its first attempt need not achieve.
 	lockstep(t, ctx, server, 0, "folder", "set", folderName, "copies=2")
@@ -291,7 +291,7 @@ func TestAdviceWhileServerIsRestored(t *testing.T) {
 	// They run side by side, because the laptop does not wait for them before it rejoins.
 	var commands sync.WaitGroup
 	for _, args := range [][]string{
-		{"invite"}, {"leave", "--yes"}, {"doctor"}, {"wait", folderName, "--timeout", "1s"}, {"recover", "--dry-run"},
+		{"invite"}, {"machine", "leave", "--yes"}, {"doctor"}, {"wait", folderName, "--timeout", "1s"}, {"recover", "--dry-run"},
 	} {
 		commands.Go(func() {
 			result, err := second.Run(ctx, args...)
@@ -552,7 +552,7 @@ func loseHome(t *testing.T, ctx context.Context, c *harness.Cluster, a, b *harne
 func backUpNow(t *testing.T, ctx context.Context, n *harness.Node) {
 	t.Helper()
 	lockstep(t, ctx, n, 0, "wait")
-	lockstep(t, ctx, n, 0, "gc") // This updates the backups at once.
+	lockstep(t, ctx, n, 0, "history", "gc") // This updates the backups at once.
 	untilStatus(t, ctx, n, "the backups", func(st api.Status) bool {
 		return !slices.ContainsFunc(st.Backups, func(r api.Backup) bool { return r.State != api.BackupCurrent })
 	})

@@ -42,7 +42,7 @@ func TestBisectUsesReflinks(t *testing.T) {
 	must(t, unix.Syncfs(int(dir.Fd())))
 	must(t, unix.Fstatfs(int(dir.Fd()), &before))
 
-	r := lockstep(t, ctx, a, 0, "bisect", folderName, "--good", fmt.Sprint(first), "--json", "--",
+	r := lockstep(t, ctx, a, 0, "history", "bisect", folderName, "--good", fmt.Sprint(first), "--json", "--",
 		"sh", "-c", `sync -f . && stat -f -c "free %f" . && cksum < large && test ! -e bug`)
 	got := decode[struct {
 		Bad   uint64

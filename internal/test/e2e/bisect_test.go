@@ -66,7 +66,7 @@ bug=$(ls bug 2>/dev/null)
 chmod 644 same; echo other > same; rm -rf d link; mkdir -p litter/closed; touch litter/closed/x; chmod 500 litter/closed
 sleep 1000 &
 test -z "$bug"`
-	r := lockstep(t, ctx, a, 0, "bisect", folderName, "--good", good, "--json", "--", "sh", "-c", script)
+	r := lockstep(t, ctx, a, 0, "history", "bisect", folderName, "--good", good, "--json", "--", "sh", "-c", script)
 	type result struct {
 		Good, Bad uint64
 		Suspects  []uint64
@@ -88,13 +88,13 @@ test -z "$bug"`
 		}
 	}
 	checkEmpty()
-	out := lockstep(t, ctx, a, 0, "bisect", folderName, "--good", good, "--", "test", "!", "-e", "bug").Stdout
+	out := lockstep(t, ctx, a, 0, "history", "bisect", folderName, "--good", good, "--", "test", "!", "-e", "bug").Stdout
 	if !strings.HasPrefix(out, fmt.Sprintf("%s@%d is the first bad revision\n", folderName, bad)) || !strings.Contains(out, "  bug\n") {
 		t.Errorf("%s", out)
 	}
 	// Revisions after --bad are not tested.
 	next := fmt.Sprint(bad + 1)
-	upTo := decode[result](t, lockstep(t, ctx, a, 0, "bisect", folderName, "--good", good, "--bad", next, "--json", "--", "test", "!", "-e", "bug").Stdout)
+	upTo := decode[result](t, lockstep(t, ctx, a, 0, "history", "bisect", folderName, "--good", good, "--bad", next, "--json", "--", "test", "!", "-e", "bug").Stdout)
 	if upTo.Bad != bad || upTo.Good != bad-1 || len(upTo.Suspects) != 1 {
 		t.Errorf("--bad %s: want %d, have %+v", next, bad, upTo)
 	}
@@ -104,17 +104,17 @@ test -z "$bug"`
 		}
 	}
 	// If the command fails on the --good revision, no revision is blamed.
-	if r := lockstep(t, ctx, a, 1, "bisect", folderName, "--good", good, "--", "false"); r.Stdout != "" || !strings.Contains(r.Stderr, "to be good, but") {
+	if r := lockstep(t, ctx, a, 1, "history", "bisect", folderName, "--good", good, "--", "false"); r.Stdout != "" || !strings.Contains(r.Stderr, "to be good, but") {
 		t.Errorf("%+v", r)
 	}
-	lockstep(t, ctx, a, 2, "bisect", folderName, "--good", "head", "--bad", good, "--", "true")
-	lockstep(t, ctx, a, 2, "bisect", folderName, "--good", good, "--scratch", a.Tree, "--", "true")
-	lockstep(t, ctx, a, 1, "bisect", folderName, "--good", good, "--", "sh", "-c", "exit 130")
+	lockstep(t, ctx, a, 2, "history", "bisect", folderName, "--good", "head", "--bad", good, "--", "true")
+	lockstep(t, ctx, a, 2, "history", "bisect", folderName, "--good", good, "--scratch", a.Tree, "--", "true")
+	lockstep(t, ctx, a, 1, "history", "bisect", folderName, "--good", good, "--", "sh", "-c", "exit 130")
 	checkEmpty()
 
 	// Ctrl-C stops the command and its children and cleans up.
 	name := filepath.Join(t.TempDir(), "pid")
-	cmd := exec.CommandContext(ctx, binary, "--home", a.Home, "bisect", folderName, "--good", good, "--", "sh", "-c", `sleep 1000 & echo $! > "$0.tmp"; mv "$0.tmp" "$0"; wait`, name)
+	cmd := exec.CommandContext(ctx, binary, "--home", a.Home, "history", "bisect", folderName, "--good", good, "--", "sh", "-c", `sleep 1000 & echo $! > "$0.tmp"; mv "$0.tmp" "$0"; wait`, name)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	must(t, cmd.Start())

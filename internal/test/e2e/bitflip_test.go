@@ -217,7 +217,7 @@ func TestBitFlips(t *testing.T) {
 	must(t, harness.Until(ctx, "b to store every version locally", func() error { return ref.check(ctx, b) }))
 	waitDisplacedPacked(t, ctx, b)
 	must(t, a.Start(ctx))
-	lockstep(t, ctx, b, 0, "verify")
+	lockstep(t, ctx, b, 0, "history", "verify")
 	found, harmless := 0, 0
 	for i := envInt(t, "LOCKSTEP_FROM", 1); i <= flips; i++ {
 		r := rand.New(rand.NewPCG(seed, uint64(i)))
@@ -226,7 +226,7 @@ func TestBitFlips(t *testing.T) {
 		what := flipAnywhere(t, ctx, r, b)
 		afterFlip, err := notices(ctx, b)
 		must(t, err)
-		res, err := b.Run(ctx, "verify")
+		res, err := b.Run(ctx, "history", "verify")
 		must(t, err)
 		switch now, err := notices(ctx, b); {
 		case res.Code == 5 || err != nil || now != afterFlip: // The node may restart to quarantine the corrupt store.
@@ -247,7 +247,7 @@ func TestBitFlips(t *testing.T) {
 			t.Fatalf("flip %d, %s: verify exits %d\n%s%s", i, what, res.Code, res.Stdout, res.Stderr)
 		}
 		must(t, harness.Until(ctx, fmt.Sprintf("flip %d, %s, to be repaired", i, what), func() error {
-			res, err := b.Run(ctx, "verify", "--repair")
+			res, err := b.Run(ctx, "history", "verify", "--repair")
 			if err == nil && res.Code != 0 {
 				err = fmt.Errorf("exit %d: %s%s", res.Code, res.Stdout, res.Stderr)
 			}
@@ -263,5 +263,5 @@ func TestBitFlips(t *testing.T) {
 	if l := conflicts(t, ctx, a, "--all"); len(l) > 0 {
 		t.Errorf("got %d conflicts, want none", len(l))
 	}
-	lockstep(t, ctx, a, 0, "verify")
+	lockstep(t, ctx, a, 0, "history", "verify")
 }

@@ -17,7 +17,7 @@ func TestBrowserCheckpoints(t *testing.T) {
 	u.save(u.laptop, "trips/plan.md", "encrypted plan")
 	u.save(u.laptop, "trips/budget.csv", "encrypted budget")
 	lockstep(t, u.ctx, u.laptop, 0, "wait", "--copies", "2") // Only keepers take checkpoints.
-	lockstep(t, u.ctx, u.laptop, 0, "purge", folderName+":trips", "--keep-current", "--yes")
+	lockstep(t, u.ctx, u.laptop, 0, "history", "purge", folderName+":trips", "--keep-current", "--yes")
 	lockstep(t, u.ctx, u.laptop, 0, "wait", "--all")
 
 	u.click("Home", "Advanced pages", "Checkpoints")

@@ -65,7 +65,7 @@ func TestDeviceOfAnotherMachine(t *testing.T) {
 	desktop.expectWords(1, add, "lockstep device rm zoe")
 	desktop.expectWords(0, "alerts", `"c" added the device "zoe"`)
 
-	desktop.expectWords(0, "node rm c --force --yes", "zoe")
+	desktop.expectWords(0, "machine rm c --force --yes", "zoe")
 	resume := "share set " + folderName + " zoe --resume"
 	desktop.expectWords(0, "device ls", "suspended", resume)
 	desktop.expectWords(0, resume)

@@ -61,7 +61,7 @@ func TestBrowserPairsOnTheHomeNetwork(t *testing.T) {
 	phone.until("the upload button", `() => Boolean(document.querySelector("input[type=file]"))`)
 	phone.chooseFiles(map[string]string{"note.txt": "from the phone"})
 	phone.until("the uploaded file", `() => Boolean(document.querySelector("[aria-label='Actions for note.txt']"))`)
-	linkOwner{t, w.ctx, w.nas.Node}.expectWords(0, "cat sam:note.txt@1", "from the phone")
+	linkOwner{t, w.ctx, w.nas.Node}.expectWords(0, "history cat sam:note.txt@1", "from the phone")
 	if workers := phone.call(`async () => (await navigator.serviceWorker.getRegistrations()).length`); workers != "0" {
 		t.Errorf("%s service workers are registered, so this does not test the page without one", workers)
 	}

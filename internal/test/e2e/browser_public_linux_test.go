@@ -101,7 +101,7 @@ func TestBrowserUsesRelay(t *testing.T) {
 	w := newTwoHomes(t)
 	ca := w.startAuthority(usualLifetime)
 	w.start(w.nas)
-	w.command(w.nas, "node", "set", w.nas.Name, "server=true")
+	w.command(w.nas, "machine", "set", w.nas.Name, "server=true")
 	b := w.browser(w.nas.namespace)
 	b.signIn(w.nas.Node)
 

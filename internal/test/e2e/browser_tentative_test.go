@@ -11,7 +11,7 @@ import (
 // Two laptops sync while the only machine that orders changes is off, and say so calmly.
 func TestBrowserSyncWithoutQuorum(t *testing.T) {
 	u := newUITest(t)
-	lockstep(t, u.ctx, u.desktop, 0, "node", "set", u.laptop.Name, "vote=never")
+	lockstep(t, u.ctx, u.desktop, 0, "machine", "set", u.laptop.Name, "vote=never")
 	travel, err := u.cluster.Add(u.ctx, "travel")
 	must(t, err)
 	must(t, u.cluster.Share(u.ctx, folderName))
@@ -51,7 +51,7 @@ func TestBrowserSyncWithoutQuorum(t *testing.T) {
 	u.click("Conflicts")
 	u.see("1 item may become a conflict")
 	u.audit("tentative-conflicts")
-	for _, command := range [][]string{{"ls", folderName}, {"log", folderName}, {"show", folderName + "@head"}} {
+	for _, command := range [][]string{{"ls", folderName}, {"log", folderName}, {"history", "show", folderName + "@head"}} {
 		if out := lockstep(t, u.ctx, u.laptop, 0, command...).Stdout; strings.Count(out, "(provisional, not on disk)") != 1 {
 			t.Errorf("%v does not mark the conflict copy: %s", command, out)
 		}

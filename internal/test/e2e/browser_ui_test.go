@@ -352,8 +352,8 @@ func TestBrowserAlerts(t *testing.T) {
 	}
 	u.share()
 	fill(u.desktop, "original")
-	lockstep(t, u.ctx, u.laptop, 0, "tag", "safe")
-	lockstep(t, u.ctx, u.laptop, 0, "tag", "--delete", "safe")
+	lockstep(t, u.ctx, u.laptop, 0, "history", "tag", "safe")
+	lockstep(t, u.ctx, u.laptop, 0, "history", "tag", "--delete", "safe")
 	lockstep(t, u.ctx, u.laptop, 0, "folder", "set", folderName, "retention=all=1d")
 	fill(u.laptop, "encrypted")
 	u.see(`"laptop" shortened the retention`)

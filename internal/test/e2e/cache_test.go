@@ -93,7 +93,7 @@ func TestCacheBoundsDiskUse(t *testing.T) {
 		}
 		return n
 	}
-	lockstep(t, ctx, a, 0, "tag", "first", folderName)
+	lockstep(t, ctx, a, 0, "history", "tag", "first", folderName)
 	before := received()
 	for i := range 8 {
 		writeFile(t, b, fmt.Sprint("photos/", i), append(randomBytes(byte(i), photo), "a caption"...))
@@ -104,7 +104,7 @@ func TestCacheBoundsDiskUse(t *testing.T) {
 	}
 	must(t, errors.Join(b.Stop(ctx), c.Nodes[2].Stop(ctx)))
 	for i := 8; i < 12; i++ {
-		if lockstep(t, ctx, a, 0, "cat", fmt.Sprintf("%s:photos/%d@first", folderName, i)).Stdout != string(randomBytes(byte(i), photo)) {
+		if lockstep(t, ctx, a, 0, "history", "cat", fmt.Sprintf("%s:photos/%d@first", folderName, i)).Stdout != string(randomBytes(byte(i), photo)) {
 			t.Errorf("photo %d has wrong content", i)
 		}
 	}

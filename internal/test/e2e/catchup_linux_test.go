@@ -18,7 +18,7 @@ import (
 func waitHistoryWithoutQuorum(t *testing.T, ctx context.Context, n *harness.Node, path, content string) {
 	t.Helper()
 	must(t, harness.Until(ctx, n.Name+" to catch up", func() error {
-		r, err := n.Run(ctx, "cat", folderName+":"+path+"@head")
+		r, err := n.Run(ctx, "history", "cat", folderName+":"+path+"@head")
 		if err == nil && r.Stdout != content {
 			err = errors.New(r.Stdout + r.Stderr)
 		}
@@ -38,12 +38,12 @@ func TestCatchUpWithoutLeader(t *testing.T) {
 	ctx := testContext(t, 2*time.Minute)
 	all := startCluster(t, ctx, 3)
 	a, b, c := all.Nodes[0], all.Nodes[1], all.Nodes[2]
-	lockstep(t, ctx, a, 0, "node", "set", a.Name, "vote=always")
-	lockstep(t, ctx, a, 0, "node", "set", b.Name, "vote=never")
-	lockstep(t, ctx, a, 0, "node", "set", c.Name, "vote=never")
+	lockstep(t, ctx, a, 0, "machine", "set", a.Name, "vote=always")
+	lockstep(t, ctx, a, 0, "machine", "set", b.Name, "vote=never")
+	lockstep(t, ctx, a, 0, "machine", "set", c.Name, "vote=never")
 	d, err := all.Add(ctx, "d")
 	must(t, err)
-	lockstep(t, ctx, a, 0, "node", "set", d.Name, "vote=never")
+	lockstep(t, ctx, a, 0, "machine", "set", d.Name, "vote=never")
 	lockstep(t, ctx, d, 0, "folder", "add", d.Tree, "--name", folderName)
 	waitRoles(t, ctx, a, map[string]string{"a": "voter", "b": "learner", "c": "learner", "d": "learner"})
 	writeFile(t, a, "f", []byte("old"))

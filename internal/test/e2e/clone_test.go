@@ -86,7 +86,7 @@ func TestCloneJoinsAsNewMachine(t *testing.T) {
 			waitNotice(t, ctx, other, fmt.Sprintf("a copy of %q", original.Name))
 
 			if tt.nodes == 1 {
-				checkFails(t, ctx, clone, 1, []string{"still running"}, "rejoin", "--take-over")
+				checkFails(t, ctx, clone, 1, []string{"still running"}, "machine", "rejoin", "--take-over")
 			}
 
 			writeFile(t, clone, "new", []byte("clone"))
@@ -94,7 +94,7 @@ func TestCloneJoinsAsNewMachine(t *testing.T) {
 			must(t, harness.WaitTree(ctx, snapshot(t, other), members...))
 			lockstep(t, ctx, original, 0, "wait", "--all")
 
-			lockstep(t, ctx, clone, 0, "rejoin", "--name", "clone")
+			lockstep(t, ctx, clone, 0, "machine", "rejoin", "--name", "clone")
 			waitNotice(t, ctx, clone, "it was a copy")
 			lockstep(t, ctx, clone, 0, "wait", "--all", "--timeout", "60s")
 			waitIdle(t, ctx, c)
@@ -134,7 +134,7 @@ func TestCloneTakesOver(t *testing.T) {
 	lockstep(t, ctx, clone, 0, "wait")
 	clone.Heal()
 	waitNotice(t, ctx, clone, "--take-over")
-	checkFails(t, ctx, clone, 1, []string{"still running"}, "rejoin", "--take-over")
+	checkFails(t, ctx, clone, 1, []string{"still running"}, "machine", "rejoin", "--take-over")
 
 	must(t, a.Stop(ctx))
 	must(t, clone.Kill())
@@ -142,7 +142,7 @@ func TestCloneTakesOver(t *testing.T) {
 	waitNotice(t, ctx, clone, "--take-over")
 	checkFails(t, ctx, clone, 1, []string{"copy of a machine"}, "folder", "ls")
 
-	lockstep(t, ctx, clone, 0, "rejoin", "--take-over")
+	lockstep(t, ctx, clone, 0, "machine", "rejoin", "--take-over")
 	waitNotice(t, ctx, clone, "took over")
 	lockstep(t, ctx, clone, 0, "wait", "--all", "--timeout", "60s")
 	must(t, harness.WaitTree(ctx, snapshot(t, clone), b))
@@ -153,12 +153,12 @@ func TestCloneTakesOver(t *testing.T) {
 
 	must(t, a.Start(ctx))
 	waitNotice(t, ctx, a, "replaced it")
-	checkFails(t, ctx, a, 1, []string{"lockstep machine join TOKEN"}, "rejoin", "--name", "old")
+	checkFails(t, ctx, a, 1, []string{"lockstep machine join TOKEN"}, "machine", "rejoin", "--name", "old")
 	invite, err := api.OpInvite.Call(ctx, b.Client(), api.InviteRequest{})
 	must(t, err)
 	shared, err := transport.LoadIdentity(home.Dir(a.Home).IdentityDir())
 	must(t, err)
-	lockstep(t, ctx, a, 0, "join", invite.Token, "--name", "old")
+	lockstep(t, ctx, a, 0, "machine", "join", invite.Token, "--name", "old")
 	waitSynced(t, ctx, c, b)
 	archived, err := transport.LoadIdentity(home.Dir(rejoin.PreviousHomes(home.Dir(a.Home))[0]).IdentityDir())
 	must(t, err)
@@ -181,7 +181,7 @@ func TestMistakenHaltResumes(t *testing.T) {
 	writeFile(t, a, "f", []byte("written while halted"))
 	must(t, a.Start(ctx))
 	waitNotice(t, ctx, a, "--resume")
-	lockstep(t, ctx, a, 0, "rejoin", "--resume")
+	lockstep(t, ctx, a, 0, "machine", "rejoin", "--resume")
 	lockstep(t, ctx, a, 0, "wait", "--all", "--timeout", "60s")
 	checkContents(t, c.Nodes[1], map[string]string{"f": "written while halted"})
 }
@@ -272,7 +272,7 @@ func TestClonedQueue(t *testing.T) {
 	waitNotice(t, ctx, b, "lockstep machine rejoin --name")
 	must(t, harness.WaitTree(ctx, snapshot(t, clone), a))
 
-	lockstep(t, ctx, b, 0, "rejoin")
+	lockstep(t, ctx, b, 0, "machine", "rejoin")
 	waitNotice(t, ctx, b, "it was a copy")
 	lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
 	waitIdle(t, ctx, c)

@@ -168,7 +168,7 @@ func TestCommandsWithoutQuorum(t *testing.T) {
 
 	// The leader may not have noticed yet, in which case the join is proposed and stays
 	// pending.
-	r := lockstep(t, ctx, d, 4, "join", early, "--name", "d", "--listen", "127.0.0.1:0")
+	r := lockstep(t, ctx, d, 4, "machine", "join", early, "--name", "d", "--listen", "127.0.0.1:0")
 	if strings.Contains(r.Stderr, "nothing was changed") == strings.Contains(r.Stderr, "will be admitted") {
 		t.Errorf("join does not say what will happen: %q", r.Stderr)
 	}
@@ -176,13 +176,13 @@ func TestCommandsWithoutQuorum(t *testing.T) {
 	// seconds for a leader, so run them concurrently.
 	var all sync.WaitGroup
 	all.Go(func() {
-		checkFails(t, ctx, e, 4, []string{"too few machines are online", "still valid"}, "join", late, "--name", "e", "--listen", "127.0.0.1:0")
+		checkFails(t, ctx, e, 4, []string{"too few machines are online", "still valid"}, "machine", "join", late, "--name", "e", "--listen", "127.0.0.1:0")
 	})
 	other := filepath.Join(filepath.Dir(a.Tree), "other")
 	must(t, os.Mkdir(other, 0o755))
 	for _, args := range [][]string{
 		{"folder", "add", other, "--mode", "receive"}, {"invite"}, {"folder", "rm", folderName, "--everywhere"},
-		{"tag", "v1", folderName + "@1"}, {"status", "--linearizable"},
+		{"history", "tag", "v1", folderName + "@1"}, {"status", "--linearizable"},
 	} {
 		words := []string{`switch on or reconnect "b" or "c"`, "nothing was changed"}
 		all.Go(func() { checkFails(t, ctx, a, 4, words, args...) })
@@ -212,7 +212,7 @@ func TestCommandsWithoutQuorum(t *testing.T) {
 	}
 	// Both nodes can retry with their original tokens.
 	for n, tok := range map[*harness.Node]string{d: early, e: late} {
-		lockstep(t, ctx, n, 0, "join", tok, "--name", n.Name, "--listen", testutil.PrivateLoopback())
+		lockstep(t, ctx, n, 0, "machine", "join", tok, "--name", n.Name, "--listen", testutil.PrivateLoopback())
 		must(t, n.Start(ctx))
 		lockstep(t, ctx, n, 0, "status", "--linearizable")
 	}

@@ -53,7 +53,7 @@ func TestOfflineVersionsMakeOneConflict(t *testing.T) {
 		if v.Action == "delete" {
 			continue
 		}
-		got := lockstep(t, ctx, c.Nodes[1], 0, "cat", fmt.Sprintf("%s:%s@%d", folderName, v.Path, v.Revision)).Stdout
+		got := lockstep(t, ctx, c.Nodes[1], 0, "history", "cat", fmt.Sprintf("%s:%s@%d", folderName, v.Path, v.Revision)).Stdout
 		if hexSum([]byte(got)) != v.Content {
 			t.Errorf("revision %d has wrong content %q", v.Revision, got)
 		}
@@ -399,11 +399,11 @@ func TestMergeText(t *testing.T) {
 			t.Errorf("%+v", x)
 		}
 		for rev, want := range map[string]string{fmt.Sprint(x.WinnerRevision): editedLetter("Dear all", "Dear Ann"), "1": letter} {
-			if got := lockstep(t, ctx, b, 0, "cat", folderName+":letter.txt@"+rev).Stdout; got != want {
+			if got := lockstep(t, ctx, b, 0, "history", "cat", folderName+":letter.txt@"+rev).Stdout; got != want {
 				t.Errorf("letter.txt@%s is %q", rev, got)
 			}
 		}
-		if got := lockstep(t, ctx, a, 0, "cat", fmt.Sprintf("%s:%s@%d", folderName, x.CopyPath, x.LoserRevision)).Stdout; got != editedLetter("Yours", "Love") {
+		if got := lockstep(t, ctx, a, 0, "history", "cat", fmt.Sprintf("%s:%s@%d", folderName, x.CopyPath, x.LoserRevision)).Stdout; got != editedLetter("Yours", "Love") {
 			t.Errorf("the losing version in history is %q", got)
 		}
 	}

@@ -184,7 +184,7 @@ func TestContainer(t *testing.T) {
 	b.seeThumbnails(4)
 	b.click("People")
 	b.see("Sam")
-	c.podman("exec", c.name, "lockstep", "gc") // This updates the backup at once, and not after five minutes.
+	c.podman("exec", c.name, "lockstep", "history", "gc") // This updates the backup at once, and not after five minutes.
 	b.click("Backup")
 	b.see("Up to date")
 	c.expect("vips and ffmpeg make previews", "lockstep", "doctor")
@@ -229,7 +229,7 @@ func TestContainerSettings(t *testing.T) {
 	c.remove()
 
 	t.Log("with user in place of PUID, and no Landlock, the decoders are refused")
-	c.podman(append(c.runArgs("--rm"), "init")...)
+	c.podman(append(c.runArgs("--rm"), "machine", "init")...)
 	c.start(c.withOldKernel(), "--user", fmt.Sprint(containerUID, ":", containerGID), "--cap-drop", "ALL")
 	c.expect("add the capability SYS_CHROOT", "lockstep", "doctor")
 	c.remove()

@@ -59,7 +59,7 @@ type testTray struct {
 }
 
 func startTray(d *testDesktop, home string) testTray {
-	p := d.start(binary, "--home", home, "tray")
+	p := d.start(binary, "--home", home, "service", "tray")
 	name := fmt.Sprintf("org.kde.StatusNotifierItem-%d-1", p.cmd.Process.Pid)
 	return testTray{p, d, d.bus.Object(name, "/StatusNotifierItem/menu")}
 }
@@ -263,7 +263,7 @@ func TestDesktopTrayStartsLockstep(t *testing.T) {
 	tray.click("Set up this machine")
 	d.waitOpened("http://")
 
-	d.run(binary, "--home", home, "init", "--name", "laptop", "--listen", "127.0.0.1:0")
+	d.run(binary, "--home", home, "machine", "init", "--name", "laptop", "--listen", "127.0.0.1:0")
 	tray.click("Start Lockstep")
 	tray.waitLine("Add a folder")
 }
@@ -272,7 +272,7 @@ func TestDesktopTrayWithoutDesktop(t *testing.T) {
 	d := newDesktop(t, testContext(t, 2*time.Minute))
 	// A login through SSH has a session bus, but no display.
 	for _, missing := range []string{"DISPLAY=", "DBUS_SESSION_BUS_ADDRESS=unix:path=/nonexistent"} {
-		cmd := d.command(binary, "--home", d.path("home/lockstep"), "tray")
+		cmd := d.command(binary, "--home", d.path("home/lockstep"), "service", "tray")
 		cmd.Env = append(cmd.Env, missing)
 		if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "no desktop") {
 			t.Errorf("with %s: %v, %s", missing, err, out)

@@ -124,7 +124,7 @@ func TestDivergedLeaderRejoins(t *testing.T) {
 	must(t, a.Start(ctx))
 	waitIdle(t, ctx, c) // The divergence is not visible yet.
 	if leader := waitLeader(t, ctx, c); leader != a {
-		lockstep(t, ctx, leader, 0, "node", "transfer-leadership", "a")
+		lockstep(t, ctx, leader, 0, "machine", "transfer-leadership", "a")
 	}
 	lockstep(t, ctx, a, 0, "folder", "pause", folderName)
 	writeFile(t, a, "f", []byte("edited there"))
@@ -215,10 +215,10 @@ func TestVerifyRepairsHistoryByRejoining(t *testing.T) {
 	}
 	waitIdle(t, ctx, c)
 	// Backups are checked after the history, when the rejoin has already canceled the request.
-	lockstep(t, ctx, b, 0, "remote", "add", "spare", t.TempDir())
+	lockstep(t, ctx, b, 0, "backup", "add", "spare", t.TempDir())
 	checkRepair := func(n *harness.Node, note string) {
 		t.Helper()
-		out := lockstep(t, ctx, n, 5, "verify", "--repair").Stdout
+		out := lockstep(t, ctx, n, 5, "history", "verify", "--repair").Stdout
 		if out = strings.Join(strings.Fields(out), " "); !strings.Contains(out, "not match its hash") || !strings.Contains(out, note) {
 			t.Errorf("verify on %s printed %q, want %q", n.Name, out, note)
 		}
@@ -227,12 +227,12 @@ func TestVerifyRepairsHistoryByRejoining(t *testing.T) {
 	corruptVersion(t, ctx, b)
 	lockstep(t, ctx, b, 0, "folder", "pause", folderName)
 	writeFile(t, b, "new", []byte("not sent"))
-	lockstep(t, ctx, b, 5, "verify")
+	lockstep(t, ctx, b, 5, "history", "verify")
 	checkRepair(b, "will rejoin and fetch the history from the other members")
 	waitNotice(t, ctx, b, "rejoined the others")
 	lockstep(t, ctx, b, 0, "folder", "resume", folderName)
 	lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
-	lockstep(t, ctx, b, 0, "verify")
+	lockstep(t, ctx, b, 0, "history", "verify")
 	for _, n := range c.Nodes {
 		if got := contents(t, n); len(got) != 2 || strings.Join(got["f"], "|") != "three" || strings.Join(got["new"], "|") != "not sent" {
 			t.Errorf("%s has unexpected files: %q", n.Name, got)

@@ -11,7 +11,7 @@ func TestHistoryMountWithPrograms(t *testing.T) {
 	m := newMountTest(t, map[string]string{"dir/plan": "old plan", "dir/same": "same", "film": string(randomBytes(1, 2<<20))})
 	must(t, os.Symlink("dir/plan", treePath(m.desktop, "link")))
 	lockstep(t, m.ctx, m.desktop, 0, "wait")
-	tagged := lockstep(t, m.ctx, m.desktop, 0, "tag", "draft", folderName, "--json")
+	tagged := lockstep(t, m.ctx, m.desktop, 0, "history", "tag", "draft", folderName, "--json")
 	revision := decode[struct{ Revision int }](t, tagged.Stdout).Revision
 	first := t.TempDir()
 	mustRun(t, "cp", "-a", treePath(m.desktop, "dir"), treePath(m.desktop, "film"), treePath(m.desktop, "link"), first)

@@ -105,7 +105,7 @@ func TestExchangeThroughRelay(t *testing.T) {
 		writeFile(t, from, "f", content)
 		lockstep(t, ctx, from, 0, "wait", "--peers")
 		checkFile(t, to, "f", string(content))
-		waitOutput(t, ctx, from, 0, `"route":"relayed","via":"relay"`, "node", "ls", "--json")
+		waitOutput(t, ctx, from, 0, `"route":"relayed","via":"relay"`, "machine", "ls", "--json")
 		waitOutput(t, ctx, from, 0, `"synced_with":\["`+to.Name+`"\]`, "status", "--json")
 	}
 	must(t, c.Start(ctx))

@@ -172,7 +172,7 @@ func setupRelayedPartitions(ctx context.Context, f *faultRunner) func(context.Co
 	must(f.t, s.partition(nil))
 	waitForMembers := func(ctx context.Context, voters int) error {
 		return errors.Join(f.c.WaitVoters(ctx, voters), harness.Until(ctx, "two relayed peers", func() error {
-			r, err := f.c.Nodes[0].Run(ctx, "node", "ls", "--json")
+			r, err := f.c.Nodes[0].Run(ctx, "machine", "ls", "--json")
 			if err == nil && strings.Count(r.Stdout, `"relayed"`) != 2 {
 				err = errors.New(r.Stdout)
 			}
@@ -182,7 +182,7 @@ func setupRelayedPartitions(ctx context.Context, f *faultRunner) func(context.Co
 	must(f.t, waitForMembers(ctx, 5))
 	setVote := func(ctx context.Context, n *harness.Node, vote string, voters int) error {
 		return errors.Join(harness.Until(ctx, "vote="+vote, func() error {
-			r, err := n.Run(ctx, "node", "set", n.Name, "vote="+vote)
+			r, err := n.Run(ctx, "machine", "set", n.Name, "vote="+vote)
 			if err == nil && r.Code != 0 {
 				err = errors.New(r.Stderr)
 			}

@@ -229,7 +229,7 @@ func TestFilesAPIDownloads(t *testing.T) {
 
 	must(t, os.Remove(treePath(o.node, "film.mp4")))
 	lockstep(t, ctx, o.node, 0, "wait")
-	lockstep(t, ctx, o.node, 0, "purge", "--yes", folderName+":film.mp4")
+	lockstep(t, ctx, o.node, 0, "history", "purge", "--yes", folderName+":film.mp4")
 	for link, w := range toPurge {
 		w.do(422, "GET", link, "", "Range: bytes=0-9")
 	}

@@ -247,10 +247,10 @@ func (p *diskPair) restore() {
 // commit runs a transaction that succeeds, one that fails, and a rollback.
 func (p *diskPair) commit() {
 	run := func(exit int, script string) {
-		lockstep(p.t, p.ctx, p.b, exit, "commit", p.b.Tree, "-m", "test", "--", "sh", "-ec", `cd "$0"; `+script, p.b.Tree)
+		lockstep(p.t, p.ctx, p.b, exit, "history", "commit", p.b.Tree, "-m", "test", "--", "sh", "-ec", `cd "$0"; `+script, p.b.Tree)
 	}
 	if _, err := os.Stat(treePath(p.b, "SONGS")); err == nil { // The disk ignores case.
-		lockstep(p.t, p.ctx, p.b, 1, "commit", treePath(p.b, "SONGS"), "-m", "test", "--", "true")
+		lockstep(p.t, p.ctx, p.b, 1, "history", "commit", treePath(p.b, "SONGS"), "-m", "test", "--", "true")
 	}
 	before := p.head()
 	run(0, "echo again >private/key; mv songs tunes; rm tunes/c; "+hiddenEdit("draft3"))

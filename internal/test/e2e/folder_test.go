@@ -77,7 +77,7 @@ func TestMassDeletePauseAndMove(t *testing.T) {
 		}
 		return err
 	}))
-	if out := lockstep(t, ctx, b, 0, "verify", folderName).Stdout; !strings.Contains(out, " not synced yet") {
+	if out := lockstep(t, ctx, b, 0, "history", "verify", folderName).Stdout; !strings.Contains(out, " not synced yet") {
 		t.Errorf("verify does not report the pending file:\n%s", out)
 	}
 	moved := b.Tree + "-moved"
@@ -163,10 +163,10 @@ func TestFolderRemoveKeepsHistory(t *testing.T) {
 	must(t, a.Kill())
 	must(t, os.RemoveAll(filepath.Join(b.Tree, "f")))
 	must(t, os.RemoveAll(filepath.Join(b.Tree, "sub")))
-	if res := lockstep(t, ctx, b, 0, "cat", folderName+":f@head"); res.Stdout != string(content) {
+	if res := lockstep(t, ctx, b, 0, "history", "cat", folderName+":f@head"); res.Stdout != string(content) {
 		t.Errorf("cat of f: %d bytes, %s", len(res.Stdout), res.Stderr)
 	}
-	if res := lockstep(t, ctx, b, 0, "cat", folderName+":sub/g@head"); res.Stdout != "small" {
+	if res := lockstep(t, ctx, b, 0, "history", "cat", folderName+":sub/g@head"); res.Stdout != "small" {
 		t.Errorf("cat of g: %q, %s", res.Stdout, res.Stderr)
 	}
 }
@@ -306,7 +306,7 @@ func TestAddFolderWithStaleFiles(t *testing.T) {
 		t.Errorf("received %d bytes, want at most %d: identical files must not be pulled", fb.WireBytesReceived, limit)
 	}
 	kept := fmt.Sprintf("%s:%s/%s@%d", folderName, res.Saved.Path, name(stale[0]), res.Saved.Revision)
-	if got := lockstep(t, ctx, a, 0, "cat", kept).Stdout; got != string(text(stale[0], 99)) {
+	if got := lockstep(t, ctx, a, 0, "history", "cat", kept).Stdout; got != string(text(stale[0], 99)) {
 		t.Errorf("%s has wrong content (%d bytes)", kept, len(got))
 	}
 }

@@ -59,7 +59,7 @@ func TestKillDuringGC(t *testing.T) {
 
 		must(t, n.Kill())
 		must(t, n.Start(ctx, failpoint.Env+"="+point+"=kill"))
-		_, _ = n.Run(ctx, "gc") // The daemon dies before it replies.
+		_, _ = n.Run(ctx, "history", "gc") // The daemon dies before it replies.
 		must(t, harness.Until(ctx, "the daemon to be killed at "+point, func() error {
 			if n.Running() {
 				return errors.New("still running")
@@ -68,11 +68,11 @@ func TestKillDuringGC(t *testing.T) {
 		}))
 		must(t, n.Kill())
 		must(t, n.Start(ctx))
-		res := decode[api.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout)
+		res := decode[api.GCResult](t, lockstep(t, ctx, n, 0, "history", "gc", "--json").Stdout)
 		if need := int64(len(versions)) * 300_000; res.Needed < need || res.Needed > need+junk/2 {
 			t.Errorf("after a kill at %s: %d live bytes, want about %d", point, res.Needed, need)
 		}
-		if res = decode[api.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout); res.Freed != 0 || res.Kept > junk/10 {
+		if res = decode[api.GCResult](t, lockstep(t, ctx, n, 0, "history", "gc", "--json").Stdout); res.Freed != 0 || res.Kept > junk/10 {
 			t.Errorf("after a kill at %s: a second gc still found garbage: %+v", point, res)
 		}
 		log := decode[[]api.LogVersion](t, lockstep(t, ctx, n, 0, "log", folderName+":file", "--json").Stdout)
@@ -80,7 +80,7 @@ func TestKillDuringGC(t *testing.T) {
 			t.Fatalf("%d versions, want %d", len(log), len(versions))
 		}
 		for i, v := range log { // newest first
-			got := lockstep(t, ctx, n, 0, "cat", fmt.Sprintf("%s:file@%d", folderName, v.Revision)).Stdout
+			got := lockstep(t, ctx, n, 0, "history", "cat", fmt.Sprintf("%s:file@%d", folderName, v.Revision)).Stdout
 			if !bytes.Equal([]byte(got), versions[len(versions)-1-i]) {
 				t.Errorf("after a kill at %s: revision %d has wrong content", point, v.Revision)
 			}
@@ -182,7 +182,7 @@ func TestGCDuringPulls(t *testing.T) {
 	tag := func() {
 		f, err := a.Folder(ctx, folderName)
 		must(t, err)
-		lockstep(t, ctx, a, 0, "tag", fmt.Sprint("t", len(trees)), folderName)
+		lockstep(t, ctx, a, 0, "history", "tag", fmt.Sprint("t", len(trees)), folderName)
 		trees[f.HeadRevision] = snapshot(t, a)
 	}
 	replace()
@@ -225,7 +225,7 @@ func TestGCDuringPulls(t *testing.T) {
 	waitIdle(t, ctx, c)
 	for _, n := range c.Nodes {
 		must(t, n.Limit(0))
-		lockstep(t, ctx, n, 0, "verify")
+		lockstep(t, ctx, n, 0, "history", "verify")
 		checkRetained(t, ctx, n, trees)
 	}
 }
@@ -314,7 +314,7 @@ func TestGCWhilePeerReadsPrunedVersion(t *testing.T) {
 			lockstep(t, ctx, a, 0, "folder", "set", folderName, "retention=last=1")
 
 			must(t, read(ctx, b.Client(), rev, sync.OnceFunc(func() {
-				r, err := a.Run(ctx, "gc")
+				r, err := a.Run(ctx, "history", "gc")
 				if err != nil || r.Code != 1 || !strings.Contains(r.Stderr, "nothing was freed: b is still reading") {
 					t.Errorf("gc: exit %d, %v: %s%s", r.Code, err, r.Stdout, r.Stderr)
 				}

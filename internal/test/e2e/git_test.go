@@ -137,7 +137,7 @@ func diagnoseRepository(t *testing.T, ctx context.Context, n *harness.Node, head
 		dir := filepath.Join(t.TempDir(), "then")
 		lockstep(t, ctx, n, 0, "restore", rev, "--to", dir)
 		_, err := runProgram(ctx, filepath.Join(dir, "code"), "git", "rev-list", "--objects", "--quiet", "--all", "HEAD")
-		show := lockstep(t, ctx, n, 0, "show", rev).Stdout
+		show := lockstep(t, ctx, n, 0, "history", "show", rev).Stdout
 		if err != nil || slices.ContainsFunc(bad, func(b string) bool { return strings.Contains(show, " "+b[:len(time.TimeOnly)]+"\n") }) {
 			fmt.Fprintf(&out, "revision %d: %v\n%s", r, err, show)
 		}

@@ -76,7 +76,7 @@ func withoutCheckpoints(o *harness.Options) { o.Settings = eraseAtOnce }
 
 func runGC(t *testing.T, ctx context.Context, n *harness.Node) api.GCResult {
 	t.Helper()
-	return decode[api.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout)
+	return decode[api.GCResult](t, lockstep(t, ctx, n, 0, "history", "gc", "--json").Stdout)
 }
 
 // conflicts lists a node's conflicts.
@@ -101,7 +101,7 @@ func checkVersions(t *testing.T, ctx context.Context, n *harness.Node, path stri
 	}
 	for i, v := range all {
 		at := fmt.Sprintf("%s:%s@%d", folderName, path, v.Revision)
-		if got := lockstep(t, ctx, n, 0, "cat", at).Stdout; got != want[i] {
+		if got := lockstep(t, ctx, n, 0, "history", "cat", at).Stdout; got != want[i] {
 			t.Errorf("%s on %s has wrong content (%d bytes)", at, n.Name, len(got))
 		}
 	}

@@ -29,7 +29,7 @@ func TestHistoryCommands(t *testing.T) {
 	must(t, os.Symlink("../notes.txt", treePath(a, "dir/link")))
 	waitSynced(t, ctx, c, a)
 	waitIdle(t, ctx, c)
-	tag := decode[api.Tag](t, lockstep(t, ctx, b, 0, "tag", "v1", folderName, "--json").Stdout)
+	tag := decode[api.Tag](t, lockstep(t, ctx, b, 0, "history", "tag", "v1", folderName, "--json").Stdout)
 	then := snapshot(t, a)
 
 	writeFile(t, b, "notes.txt", []byte("one\n2\n"))
@@ -48,21 +48,21 @@ func TestHistoryCommands(t *testing.T) {
 	if log := versions(t, ctx, a, "dir/gone.txt"); len(log) == 0 || log[0].To != "moved/gone.txt" {
 		t.Errorf("log of the old path %+v", log)
 	}
-	show := lockstep(t, ctx, a, 0, "show", fmt.Sprintf("%s@%d", folderName, head)).Stdout
+	show := lockstep(t, ctx, a, 0, "history", "show", fmt.Sprintf("%s@%d", folderName, head)).Stdout
 	if !strings.Contains(show, "by        b (edit)\n") || !strings.Contains(show, "delete  file   9 B  moved/gone.txt\n1 file deleted\n") {
 		t.Errorf("show\n%s", show)
 	}
-	if out := lockstep(t, ctx, a, 0, "diff", folderName+"@v1").Stdout; !strings.Contains(out, "moved <- dir\n") ||
+	if out := lockstep(t, ctx, a, 0, "history", "diff", folderName+"@v1").Stdout; !strings.Contains(out, "moved <- dir\n") ||
 		!strings.Contains(out, fmt.Sprintf("%[1]s@%[2]d to %[1]s@%[3]d: 1 file modified, 2 renamed, 1 deleted\n", folderName, tag.Revision, head)) {
 		t.Errorf("diff\n%s", out)
 	}
-	if out := lockstep(t, ctx, b, 0, "diff", treePath(b, "notes.txt")+"@v1", "@head").Stdout; !strings.HasSuffix(out, "--- a/notes.txt\n+++ b/notes.txt\n@@ -1,2 +1,2 @@\n one\n-two\n+2\n") {
+	if out := lockstep(t, ctx, b, 0, "history", "diff", treePath(b, "notes.txt")+"@v1", "@head").Stdout; !strings.HasSuffix(out, "--- a/notes.txt\n+++ b/notes.txt\n@@ -1,2 +1,2 @@\n one\n-two\n+2\n") {
 		t.Errorf("unexpected text diff:\n%s", out)
 	}
-	if out := lockstep(t, ctx, b, 0, "cat", folderName+":dir/gone.txt@v1").Stdout; out != "was here\n" {
+	if out := lockstep(t, ctx, b, 0, "history", "cat", folderName+":dir/gone.txt@v1").Stdout; out != "was here\n" {
 		t.Errorf("cat %q", out)
 	}
-	if r := lockstep(t, ctx, b, 1, "cat", folderName+":moved/gone.txt@head"); !strings.Contains(r.Stderr, "deleted in revision") {
+	if r := lockstep(t, ctx, b, 1, "history", "cat", folderName+":moved/gone.txt@head"); !strings.Contains(r.Stderr, "deleted in revision") {
 		t.Errorf("%s", r.Stderr)
 	}
 
@@ -88,11 +88,11 @@ func TestHistoryCommands(t *testing.T) {
 	if dry.Changes != 5 || dry.Counts["create"] != 5 || done.Changes != dry.Changes {
 		t.Errorf("dry run %+v, done %+v", dry, done)
 	}
-	lockstep(t, ctx, a, 1, "tag", "v1", folderName+"@head")
-	lockstep(t, ctx, a, 0, "tag", "--delete", "v1", folderName)
-	lockstep(t, ctx, a, 1, "cat", folderName+":notes.txt@v1")
-	lockstep(t, ctx, a, 1, "show", folderName+"@3 years ago")
-	if out := lockstep(t, ctx, a, 0, "cat", folderName+":notes.txt@0s ago").Stdout; out != "one\n2\n" {
+	lockstep(t, ctx, a, 1, "history", "tag", "v1", folderName+"@head")
+	lockstep(t, ctx, a, 0, "history", "tag", "--delete", "v1", folderName)
+	lockstep(t, ctx, a, 1, "history", "cat", folderName+":notes.txt@v1")
+	lockstep(t, ctx, a, 1, "history", "show", folderName+"@3 years ago")
+	if out := lockstep(t, ctx, a, 0, "history", "cat", folderName+":notes.txt@0s ago").Stdout; out != "one\n2\n" {
 		t.Errorf("cat at the current time = %q", out)
 	}
 }
@@ -119,7 +119,7 @@ func TestReadFromPeerBeforeFirstHeartbeat(t *testing.T) {
 	for _, n := range c.Nodes {
 		must(t, n.Start(ctx, failpoint.Env+"=peers/heartbeat=error"))
 	}
-	if got := lockstep(t, ctx, b, 0, "cat", folderName+":file@1").Stdout; got != "old" {
+	if got := lockstep(t, ctx, b, 0, "history", "cat", folderName+":file@1").Stdout; got != "old" {
 		t.Errorf("got %q", got)
 	}
 }
@@ -137,9 +137,9 @@ func TestReadDuringRename(t *testing.T) {
 	lockstep(t, ctx, a, 0, "folder", "pause", folderName)
 
 	must(t, os.Rename(treePath(a, "file"), treePath(a, "moved")))
-	lockstep(t, ctx, a, 1, "cat", folderName+":file@head")
+	lockstep(t, ctx, a, 1, "history", "cat", folderName+":file@head")
 	must(t, os.Rename(treePath(a, "moved"), treePath(a, "file")))
-	if got := lockstep(t, ctx, a, 0, "cat", folderName+":file@head").Stdout; got != "content" {
+	if got := lockstep(t, ctx, a, 0, "history", "cat", folderName+":file@head").Stdout; got != "content" {
 		t.Errorf("cat printed %q", got)
 	}
 }

@@ -29,7 +29,7 @@ func TestHostileNamesAreHarmless(t *testing.T) {
 		r, err := n.Run(ctx, args...)
 		must(t, err)
 		output := r.Stdout + r.Stderr
-		if args[0] == "diff" {
+		if slices.Contains(args, "diff") {
 			output = strings.ReplaceAll(output, "\t", " ") // The format of a patch has tabs.
 		}
 		if strings.ContainsFunc(output, isControl) || strings.Contains(output, "\n>ran") {
@@ -61,9 +61,9 @@ func TestHostileNamesAreHarmless(t *testing.T) {
 	tryOnce := func() {
 		t.Helper()
 		for _, command := range []string{
-			"status", "status --space", "status --json", "doctor", "verify", "alerts", "conflicts", "find ran", "share ls", "tags docs",
-			"log docs", "log docs --json", "show docs@head", "ls -R docs:", "ls --deleted -R docs:", "diff docs@1 @head",
-			"diff --stat docs@1 @head", "folder ls", "ignored docs", "rollback docs@1 --dry-run", "wait --timeout 2s",
+			"status", "status --space", "status --json", "doctor", "history verify", "alerts", "conflicts", "find ran", "share ls", "history tags docs",
+			"log docs", "log docs --json", "history show docs@head", "ls -R docs:", "ls --deleted -R docs:", "history diff docs@1 @head",
+			"history diff --stat docs@1 @head", "folder ls", "status --ignored docs", "rollback docs@1 --dry-run", "wait --timeout 2s",
 		} {
 			try(strings.Fields(strings.ReplaceAll(command, "docs", folderName))...)
 		}
@@ -72,19 +72,19 @@ func TestHostileNamesAreHarmless(t *testing.T) {
 	writeFile(t, n, "plain", []byte("before"))
 	lockstep(t, ctx, n, 0, "wait")
 	saveAll("first")
-	lockstep(t, ctx, n, 0, "tag", "first", folderName+"@head")
+	lockstep(t, ctx, n, 0, "history", "tag", "first", folderName+"@head")
 	saveAll("second")
-	tryAll("log FILE", "why FILE", "cat FILE", "cat DIR@head", "cat FILE@1", "cat FILEx@head", "ls DIR", "undelete FILE",
+	tryAll("log FILE", "why FILE", "history cat FILE", "history cat DIR@head", "history cat FILE@1", "history cat FILEx@head", "ls DIR", "undo --deleted FILE",
 		"undo FILE --dry-run", "rollback FILE@head --yes", "rollback FILE@first --yes", "undo DIR --yes",
-		"restore DIR@first --to TMP", "restore DIR@head --to TMP", "purge FILE --dry-run", "share link DIR",
-		"folder free DIR --dry-run", "tag NAME", "status NAME", "NAME", "log --NAME")
+		"restore DIR@first --to TMP", "restore DIR@head --to TMP", "history purge FILE --dry-run", "share link DIR",
+		"folder free DIR --dry-run", "history tag NAME", "status NAME", "NAME", "log --NAME")
 	tryOnce()
 	for _, name := range shelltest.HostileNames {
 		must(t, os.RemoveAll(treePath(n, name)))
 	}
 	lockstep(t, ctx, n, 0, "wait")
 	tryOnce()
-	tryAll("cat FILE@head", "why FILE", "log DIR", "undelete DIR --dry-run", "undelete DIR")
+	tryAll("history cat FILE@head", "why FILE", "log DIR", "undo --deleted DIR --dry-run", "undo --deleted DIR")
 	lockstep(t, ctx, n, 0, "folder", "set", folderName, "only=plain")
 	saveAll("excluded")
 	tryAll("why FILE", "folder keep DIR --dry-run")

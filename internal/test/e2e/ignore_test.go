@@ -92,7 +92,7 @@ func TestSelectiveSync(t *testing.T) {
 		writeFile(t, a, p, []byte("a's "+p))
 	}
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
-	lockstep(t, ctx, a, 0, "tag", "initial", folderName) // Use a tag, because the number of commits varies.
+	lockstep(t, ctx, a, 0, "history", "tag", "initial", folderName) // Use a tag, because the number of commits varies.
 	writeFile(t, b, "big/mine", []byte("b's own"))
 	lockstep(t, ctx, b, 0, "folder", "set", folderName, "only=*,!/big")
 	must(t, os.RemoveAll(treePath(b, "big")))
@@ -131,7 +131,7 @@ func TestSelectiveSync(t *testing.T) {
 	if r := lockstep(t, ctx, b, 0, "why", folderName+":huge/3"); !strings.Contains(r.Stdout, "excluded on this machine by only=/docs") {
 		t.Errorf("why: %q", r.Stdout)
 	}
-	if r := lockstep(t, ctx, b, 0, "cat", folderName+":huge/3@head"); r.Stdout != "a's huge/3" {
+	if r := lockstep(t, ctx, b, 0, "history", "cat", folderName+":huge/3@head"); r.Stdout != "a's huge/3" {
 		t.Errorf("cat: %q", r.Stdout)
 	}
 	lockstep(t, ctx, b, 0, "rollback", folderName+":huge@initial")

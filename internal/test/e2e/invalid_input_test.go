@@ -50,20 +50,20 @@ func TestJoinRejectsInvalidTokens(t *testing.T) {
 		{"malformed", "lockstep1-nonsense", "token"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			checkFails(t, ctx, late, 1, []string{tc.words}, "join", tc.token, "--name", "late", "--listen", "127.0.0.1:0")
+			checkFails(t, ctx, late, 1, []string{tc.words}, "machine", "join", tc.token, "--name", "late", "--listen", "127.0.0.1:0")
 			checkFails(t, ctx, late, 1, []string{"Lockstep is not set up in home"}, "daemon")
 		})
 	}
 	t.Run("expired", func(t *testing.T) {
 		<-time.After(time.Until(start.Add(1500 * time.Millisecond))) // Let the token expire.
-		checkFails(t, ctx, late, 1, []string{"expired"}, "join", expired, "--name", "late", "--listen", "127.0.0.1:0")
+		checkFails(t, ctx, late, 1, []string{"expired"}, "machine", "join", expired, "--name", "late", "--listen", "127.0.0.1:0")
 	})
 	t.Run("unreachable inviter", func(t *testing.T) {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		must(t, err)
 		l.Close()
 		tok := forge(func(tok *join.Token) { tok.Addresses = []string{l.Addr().String()} })
-		checkFails(t, ctx, late, 1, []string{l.Addr().String()}, "join", tok, "--name", "late", "--listen", "127.0.0.1:0")
+		checkFails(t, ctx, late, 1, []string{l.Addr().String()}, "machine", "join", tok, "--name", "late", "--listen", "127.0.0.1:0")
 	})
 
 	// After the failed attempts, the same home directory can still join with a valid token.
@@ -107,7 +107,7 @@ func TestInvalidFolderArguments(t *testing.T) {
 	checkFails(t, ctx, a, 1, []string{"no-such"}, "folder", "rm", "no-such")
 	checkFails(t, ctx, a, 1, []string{"no-such"}, "wait", "no-such")
 	checkFails(t, ctx, a, 1, []string{"no history", "no-such"}, "rollback", folderName+":no-such@head")
-	checkFails(t, ctx, a, 1, []string{"before the folder's first revision"}, "cat", folderName+":inner/file@2020-01-01")
+	checkFails(t, ctx, a, 1, []string{"before the folder's first revision"}, "history", "cat", folderName+":inner/file@2020-01-01")
 	checkFails(t, ctx, a, 1, []string{"not a readable directory"}, "demo", filepath.Join(other, "missing"))
 
 	list, err := api.OpFolders.Call(ctx, a.Client(), api.FoldersRequest{})
@@ -130,20 +130,20 @@ func TestInvalidHomesAndAddresses(t *testing.T) {
 	a, err := c.Add(ctx, "a")
 	must(t, err)
 	checkFails(t, ctx, a, 1, []string{a.Home}, "daemon")
-	checkFails(t, ctx, a, 1, []string{a.Home}, "init")
+	checkFails(t, ctx, a, 1, []string{a.Home}, "machine", "init")
 	token := strings.TrimSpace(lockstep(t, ctx, a, 0, "invite").Stdout)
-	checkFails(t, ctx, a, 1, []string{a.Home}, "join", token)
+	checkFails(t, ctx, a, 1, []string{a.Home}, "machine", "join", token)
 	lockstep(t, ctx, a, 0, "status") // The first daemon is unaffected.
 
 	st, err := api.OpStatus.Call(ctx, a.Client(), api.StatusRequest{})
 	must(t, err)
 	b, err := c.NewNode("b")
 	must(t, err)
-	checkFails(t, ctx, b, 1, []string{st.Node.Listen, "in use"}, "init", "--listen", st.Node.Listen)
-	checkFails(t, ctx, b, 2, []string{"Bad Name"}, "init", "--name", "Bad Name", "--listen", "127.0.0.1:0")
-	checkFails(t, ctx, b, 2, []string{"advertise"}, "init", "--advertise", "nowhere", "--listen", "127.0.0.1:0")
+	checkFails(t, ctx, b, 1, []string{st.Node.Listen, "in use"}, "machine", "init", "--listen", st.Node.Listen)
+	checkFails(t, ctx, b, 2, []string{"Bad Name"}, "machine", "init", "--name", "Bad Name", "--listen", "127.0.0.1:0")
+	checkFails(t, ctx, b, 2, []string{"advertise"}, "machine", "init", "--advertise", "nowhere", "--listen", "127.0.0.1:0")
 
-	checkFails(t, ctx, b, 2, []string{"listen", "99999"}, "init", "--listen", "127.0.0.1:99999")
+	checkFails(t, ctx, b, 2, []string{"listen", "99999"}, "machine", "init", "--listen", "127.0.0.1:99999")
 
 	// The port is free during init but in use when the daemon starts.
 	must(t, b.Init(ctx, "init"))

@@ -124,7 +124,7 @@ func TestKeeperPacksReceivedVersionWithoutQuorum(t *testing.T) {
 	received := fmt.Sprintf("%s:x@%d", folderName, versions(t, ctx, b, "x")[0].Revision)
 	waitPacked(t, ctx, b, int64(len(data)))
 	writeFile(t, b, "x", []byte("overwritten"))
-	if lockstep(t, ctx, b, 0, "cat", received).Stdout != string(data) {
+	if lockstep(t, ctx, b, 0, "history", "cat", received).Stdout != string(data) {
 		t.Error("the received version has the wrong content")
 	}
 }
@@ -168,7 +168,7 @@ func TestKeepersSkipVersionsThatNobodyHas(t *testing.T) {
 	waitReplication(t, ctx, b, func(r api.Replication) bool { return strings.Contains(r.Summary, "could not obtain") })
 	oldest := versions(t, ctx, b, "x")[2].Revision
 	checkFails(t, ctx, b, 1, []string{"no member has the content"}, "rollback", fmt.Sprintf("%s:x@%d", folderName, oldest))
-	lockstep(t, ctx, b, 0, "node", "rm", "a")
+	lockstep(t, ctx, b, 0, "machine", "rm", "a")
 	must(t, a.Kill())
 	checkVersions(t, ctx, b, "y", saved...)
 }

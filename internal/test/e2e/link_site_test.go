@@ -48,7 +48,7 @@ func TestLinksOfAnotherMachine(t *testing.T) {
 	laptop := linkOwner{t, ctx, nodes[0]}
 	site := nodes[1]
 	linkTo := "share link " + folderName + ":"
-	laptop.expectWords(0, "node set a server=true") // b then learns of shares late, and a works without it
+	laptop.expectWords(0, "machine set a server=true") // b then learns of shares late, and a works without it
 	laptop.expectWords(1, linkTo, "lockstep public on")
 
 	const origin = "https://files.example"
@@ -95,14 +95,14 @@ func TestLinksOfAnotherMachine(t *testing.T) {
 	must(t, site.Stop(ctx))
 	laptop.awaitSite(origin, false)
 	laptop.expectWords(0, linkTo+"note", `"b" is offline`)
-	laptop.expectWords(0, "node rm b --force", "logins at "+origin+" do not work", "can still pose as that site",
+	laptop.expectWords(0, "machine rm b --force", "logins at "+origin+" do not work", "can still pose as that site",
 		"revoke and replace")
 	laptop.expectWords(0, "share ls", "none of your machines serves", "lockstep public on")
 
 	t.Log("it returns with a new key")
 	must(t, site.Start(ctx))
 	token := strings.TrimSpace(lockstep(t, ctx, laptop.node, 0, "invite").Stdout)
-	lockstep(t, ctx, site, 0, "join", token, "--yes")
+	lockstep(t, ctx, site, 0, "machine", "join", token, "--yes")
 	laptop.awaitSite(origin, true)
 }
 

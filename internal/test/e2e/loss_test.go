@@ -42,7 +42,7 @@ func newLossTest(t *testing.T) *lossTest {
 		must(t, err)
 		h.nodes = append(h.nodes, n)
 		if name == "nas" {
-			h.run(n, "node", "set", "nas", "server=true")
+			h.run(n, "machine", "set", "nas", "server=true")
 		}
 	}
 	return h
@@ -100,7 +100,7 @@ func (h *lossTest) destroy(victim *harness.Node) (lost lossCounts) {
 	survivors := slices.DeleteFunc(slices.Clone(h.nodes), func(n *harness.Node) bool { return n == victim })
 	for _, save := range h.saves {
 		canRead := func(n *harness.Node) bool {
-			r, err := n.Run(h.ctx, "cat", fmt.Sprintf("%s@%d", save.file, save.revision))
+			r, err := n.Run(h.ctx, "history", "cat", fmt.Sprintf("%s@%d", save.file, save.revision))
 			must(h.t, err)
 			return r.Code == 0 && r.Stdout == save.data
 		}

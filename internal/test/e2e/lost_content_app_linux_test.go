@@ -96,7 +96,7 @@ func (s *lostUploads) checkSentAgain() {
 		if inDocs, ok := strings.CutPrefix(path, "docs/"); ok {
 			target = "docs:" + inDocs
 		}
-		if got := lockstep(s.t, s.server.ctx, s.server.node, 0, "cat", target+"@head").Stdout; got != want {
+		if got := lockstep(s.t, s.server.ctx, s.server.node, 0, "history", "cat", target+"@head").Stdout; got != want {
 			s.t.Errorf("the server has %.40q in %s", got, path)
 		}
 	}

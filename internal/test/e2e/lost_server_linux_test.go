@@ -29,7 +29,7 @@ import (
 // dependOnServer makes a node the only voter, and the only keeper of the test folder.
 func dependOnServer(t *testing.T, ctx context.Context, c *harness.Cluster, server *harness.Node) {
 	t.Helper()
-	lockstep(t, ctx, server, 0, "node", "set", server.Name, "server=true")
+	lockstep(t, ctx, server, 0, "machine", "set", server.Name, "server=true")
 	lockstep(t, ctx, server, 0, "folder", "set", folderName, "copies=1", "history=full")
 	for _, n := range c.Nodes {
 		untilStatus(t, ctx, n, "the server to have every role", func(st api.Status) bool {
@@ -111,7 +111,7 @@ func TestLostServer(t *testing.T) {
 	lockstep(t, ctx, server, 0, "wait", "--all")
 	must(t, behind.Stop(ctx))
 	write(server, "missed", "one laptop has it")
-	lockstep(t, ctx, server, 0, "tag", "late", folderName)
+	lockstep(t, ctx, server, 0, "history", "tag", "late", folderName)
 	lockstep(t, ctx, ahead, 0, "wait", "--linearizable")
 	must(t, ahead.Stop(ctx))
 	writeFile(t, server, "night", []byte("only the server has it"))
@@ -144,12 +144,12 @@ func TestLostServer(t *testing.T) {
 	for _, n := range []*harness.Node{ahead, behind} {
 		lockstep(t, ctx, n, 0, "wait", "--all", "--copies", "1", "--timeout", "90s")
 		checkContents(t, n, want)
-		lockstep(t, ctx, n, 0, "cat", folderName+":missed@late")
+		lockstep(t, ctx, n, 0, "history", "cat", folderName+":missed@late")
 		lockstep(t, ctx, n, 0, "status", "--check")
 	}
 
 	t.Log("the current files are protected again")
-	lockstep(t, ctx, behind, 0, "tag", "safe", folderName)
+	lockstep(t, ctx, behind, 0, "history", "tag", "safe", folderName)
 	lockstep(t, ctx, ahead, 0, "wait", "--linearizable")
 	must(t, errors.Join(ahead.Stop(ctx), behind.Stop(ctx)))
 	originals := map[string]string{}
@@ -161,7 +161,7 @@ func TestLostServer(t *testing.T) {
 	must(t, errors.Join(behind.Start(ctx), ahead.Start(ctx)))
 	lockstep(t, ctx, ahead, 0, "wait", "--all", "--timeout", "60s")
 	for name, text := range originals {
-		if got := lockstep(t, ctx, behind, 0, "cat", folderName+":"+name+"@safe").Stdout; got != text {
+		if got := lockstep(t, ctx, behind, 0, "history", "cat", folderName+":"+name+"@safe").Stdout; got != text {
 			t.Errorf("%s was %q, want %q", name, got, text)
 		}
 	}
@@ -170,7 +170,7 @@ func TestLostServer(t *testing.T) {
 	must(t, server.Start(ctx))
 	waitNotice(t, ctx, server, "the cluster has split")
 	waitNotice(t, ctx, behind, "the cluster has split")
-	lockstep(t, ctx, server, 0, "rejoin")
+	lockstep(t, ctx, server, 0, "machine", "rejoin")
 	waitNotice(t, ctx, server, "rejoined the others")
 	lockstep(t, ctx, server, 0, "wait", "--all", "--timeout", "90s")
 	want["night"] = "only the server has it"
@@ -292,7 +292,7 @@ func TestRestoredMachineContinuesItsBackup(t *testing.T) {
 			t.Parallel()
 			ctx := testContext(t, 4*time.Minute)
 			c := startCluster(t, ctx, tt.nodes)
-			lockstep(t, ctx, c.Nodes[0], 0, "node", "set", "a", "server=true")
+			lockstep(t, ctx, c.Nodes[0], 0, "machine", "set", "a", "server=true")
 			must(t, c.WaitVoters(ctx, 1))
 			lost := c.Nodes[tt.lost]
 			writeFile(t, lost, "plan.md", []byte("plan"))
@@ -454,8 +454,8 @@ func TestLostServerWithNewerBackup(t *testing.T) {
 
 	t.Log("a skipped backup can be added later, or given up")
 	lockstep(t, ctx, laptop, 0, "wait")
-	lockstep(t, ctx, laptop, 0, "remote", "add", "later", backups[1].URL, "--key-file", keyFile(backups[1]))
-	lockstep(t, ctx, laptop, 0, "remote", "rm", "spare")
+	lockstep(t, ctx, laptop, 0, "backup", "add", "later", backups[1].URL, "--key-file", keyFile(backups[1]))
+	lockstep(t, ctx, laptop, 0, "backup", "rm", "spare")
 	backUpNow(t, ctx, laptop)
 	lockstep(t, ctx, laptop, 0, "status", "--check")
 
@@ -463,13 +463,13 @@ func TestLostServerWithNewerBackup(t *testing.T) {
 	next, err := newCluster(t).NewNode("next")
 	must(t, err)
 	restored := t.TempDir()
-	lockstep(t, ctx, next, 0, "remote", "recover", backups[0].URL, "--read-only", "--to", restored,
+	lockstep(t, ctx, next, 0, "backup", "recover", backups[0].URL, "--read-only", "--to", restored,
 		"--key-file", keyFile(backups[0]), "--listen", "127.0.0.1:0")
 	expect(restored, "*/day", "edited in the morning")
 	expect(restored, "*/Rescued from */day", "edited at night")
 	expect(restored, "*/Rescued from */video", nightVideo())
 	expect(restored, "*/Rescued from */Older versions/*/day", "draft")
-	lockstep(t, ctx, laptop, 0, "remote", "rm", "backup", "--force")
+	lockstep(t, ctx, laptop, 0, "backup", "rm", "backup", "--force")
 	lockstep(t, ctx, laptop, 0, "status", "--check")
 }
 
@@ -500,7 +500,7 @@ func TestBrowserStolenServer(t *testing.T) {
 	u.click("Continue")
 	u.see("All other machines are locked out")
 	backUpNow(t, u.ctx, u.laptop)
-	got := lockstep(t, u.ctx, u.laptop, 0, "cat", folderName+":Rescued from backup/night@head")
+	got := lockstep(t, u.ctx, u.laptop, 0, "history", "cat", folderName+":Rescued from backup/night@head")
 	if got.Stdout != "stars" {
 		t.Errorf("the rescued file is %q", got.Stdout)
 	}
@@ -508,7 +508,7 @@ func TestBrowserStolenServer(t *testing.T) {
 	t.Log("the thief switches the server on")
 	must(t, u.desktop.Start(u.ctx))
 	waitNotice(t, u.ctx, u.desktop, "the cluster has split")
-	checkFails(t, u.ctx, u.desktop, 1, []string{"have removed this one"}, "rejoin")
+	checkFails(t, u.ctx, u.desktop, 1, []string{"have removed this one"}, "machine", "rejoin")
 	lockstep(t, u.ctx, u.laptop, 0, "status", "--check")
 }
 

@@ -223,9 +223,9 @@ func (m *maintenanceTest) edit(ctx context.Context, r *rand.Rand, revisions int)
 		lockstep(m.t, ctx, n, 0, "wait", folderName, "--all")
 		m.trees[waitIdle(m.t, ctx, m.c).HeadRevision] = snapshot(m.t, n)
 		if tag := fmt.Sprint("tag", r.IntN(4)); r.IntN(6) == 0 && i+1 < revisions { // Waiting for the next revision ensures that both nodes have the tag.
-			_, err := n.Run(ctx, "tag", "--delete", tag, folderName) // Moving the tag lets its old revision be pruned.
+			_, err := n.Run(ctx, "history", "tag", "--delete", tag, folderName) // Moving the tag lets its old revision be pruned.
 			must(m.t, err)
-			lockstep(m.t, ctx, n, 0, "tag", tag, folderName)
+			lockstep(m.t, ctx, n, 0, "history", "tag", tag, folderName)
 		}
 	}
 }
@@ -426,7 +426,7 @@ func TestKillDuringMaintenance(t *testing.T) {
 	t.Logf("kills by task: %v", done)
 	must(t, m.c.WaitEqual(ctx))
 	for _, n := range m.c.Nodes {
-		lockstep(t, ctx, n, 0, "verify")
+		lockstep(t, ctx, n, 0, "history", "verify")
 		must(t, m.checkIsolated(ctx, n, m.revisions(ctx, n, false)))
 	}
 	if l := conflicts(t, ctx, m.c.Nodes[0], "--all"); len(l) > 0 {

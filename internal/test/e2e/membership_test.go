@@ -47,16 +47,16 @@ func TestRemovedNodeLosesAccess(t *testing.T) {
 	writeFile(t, a, "x", []byte("1"))
 	waitSynced(t, ctx, c, a)
 	token := strings.TrimSpace(lockstep(t, ctx, a, 0, "invite").Stdout)
-	checkFails(t, ctx, a, 2, []string{"cannot remove itself"}, "node", "rm", "a")
-	checkFails(t, ctx, a, 1, []string{"no machine", "machine ls"}, "node", "rm", "nobody")
+	checkFails(t, ctx, a, 2, []string{"cannot remove itself"}, "machine", "rm", "a")
+	checkFails(t, ctx, a, 1, []string{"no machine", "machine ls"}, "machine", "rm", "nobody")
 
 	// Node a is the only voter.
-	r := lockstep(t, ctx, b, 0, "node", "rm", "a", "--dry-run")
+	r := lockstep(t, ctx, b, 0, "machine", "rm", "a", "--dry-run")
 	if !strings.Contains(r.Stdout, "would remove machine") {
 		t.Errorf("dry run: %q", r.Stdout)
 	}
 	waitRoles(t, ctx, b, map[string]string{"a": "voter", "b": "learner"})
-	lockstep(t, ctx, b, 0, "node", "rm", "a")
+	lockstep(t, ctx, b, 0, "machine", "rm", "a")
 	waitRoles(t, ctx, b, map[string]string{"b": "voter"})
 
 	must(t, harness.Until(ctx, "a to report its removal", func() error {
@@ -79,7 +79,7 @@ func TestRemovedNodeLosesAccess(t *testing.T) {
 	// Tokens issued by the removed node must no longer work.
 	d, err := c.NewNode("d")
 	must(t, err)
-	checkFails(t, ctx, d, 1, nil, "join", token, "--name", "d", "--listen", "127.0.0.1:0")
+	checkFails(t, ctx, d, 1, nil, "machine", "join", token, "--name", "d", "--listen", "127.0.0.1:0")
 	must(t, a.Stop(ctx))
 	must(t, a.Start(ctx))
 	waitRoles(t, ctx, b, map[string]string{"b": "voter"})
@@ -96,7 +96,7 @@ func TestRemoveOfflineNode(t *testing.T) {
 	writeFile(t, gone, "x", []byte("1"))
 	waitSynced(t, ctx, c, gone)
 	must(t, gone.Kill())
-	if r := lockstep(t, ctx, a, 0, "node", "rm", gone.Name); !strings.Contains(r.Stdout, "is the only voter") {
+	if r := lockstep(t, ctx, a, 0, "machine", "rm", gone.Name); !strings.Contains(r.Stdout, "is the only voter") {
 		t.Errorf("node rm does not say that one voter remains: %q", r.Stdout)
 	}
 	must(t, harness.Until(ctx, "one voter and one learner", func() error {
@@ -147,7 +147,7 @@ func TestRemoveNodeWhileVoterIsOffline(t *testing.T) {
 		}
 		return err
 	}))
-	lockstep(t, ctx, leader, 0, "node", "rm", out.Name)
+	lockstep(t, ctx, leader, 0, "machine", "rm", out.Name)
 	waitRoles(t, ctx, leader, map[string]string{leader.Name: "voter", offline.Name: "learner"})
 	writeFile(t, leader, "x", []byte("1"))
 	lockstep(t, ctx, leader, 0, "wait", folderName)
@@ -173,19 +173,19 @@ func TestPromoteDemoteAndTransfer(t *testing.T) {
 			voter = c.Nodes[i]
 		}
 	}
-	lockstep(t, ctx, learner, 0, "node", "demote", voter.Name)
+	lockstep(t, ctx, learner, 0, "machine", "demote", voter.Name)
 	want := map[string]string{"a": "voter", "b": "voter", "c": "voter", "d": "voter", voter.Name: "learner"}
 	waitRoles(t, ctx, a, want)
 	waitRoles(t, ctx, d, want)
 	// A promoted node takes the vote of another, because the number of voters must be odd.
-	r := lockstep(t, ctx, a, 0, "node", "promote", voter.Name)
+	r := lockstep(t, ctx, a, 0, "machine", "promote", voter.Name)
 	if !strings.Contains(r.Stdout, voter.Name+" is a voter") {
 		t.Errorf("promoting a fourth node printed %q", r.Stdout)
 	}
 	must(t, c.WaitVoters(ctx, 3))
 	leader := waitLeader(t, ctx, c)
-	checkFails(t, ctx, voter, 1, []string{"is not the leader", "on the leader, " + leader.Name}, "node", "transfer-leadership")
-	r = lockstep(t, ctx, leader, 0, "node", "transfer-leadership")
+	checkFails(t, ctx, voter, 1, []string{"is not the leader", "on the leader, " + leader.Name}, "machine", "transfer-leadership")
+	r = lockstep(t, ctx, leader, 0, "machine", "transfer-leadership")
 	if strings.HasPrefix(r.Stdout, leader.Name+" ") || !strings.HasSuffix(r.Stdout, " is now the leader\n") {
 		t.Errorf("transfer-leadership printed %q", r.Stdout)
 	}
@@ -208,7 +208,7 @@ func TestRefusalByStalePeerIsNotRemoval(t *testing.T) {
 	must(t, successor.Init(ctx, "join", token))
 	must(t, successor.Start(ctx))
 	waitRoles(t, ctx, successor, map[string]string{"a": "voter", "b": "learner", "successor": "learner"})
-	lockstep(t, ctx, successor, 0, "node", "rm", old.Name)
+	lockstep(t, ctx, successor, 0, "machine", "rm", old.Name)
 	waitRoles(t, ctx, successor, map[string]string{"b": "learner", "successor": "voter"})
 	must(t, old.Kill())
 	must(t, offline.Start(ctx))

@@ -166,11 +166,11 @@ func (w *testNetwork) masquerade(router string) {
 	w.firewall(router)
 }
 
-// create runs `init` or `join TOKEN` with the default addresses, and starts the daemon.
+// create runs `machine init` or `machine join TOKEN` with the default addresses, and starts the daemon.
 func (w *testNetwork) create(h netHost, args ...string) {
 	w.t.Helper()
 	program := cmp.Or(h.Binary, binary)
-	w.run(h.namespace, slices.Concat([]string{program, "--home", h.Home}, args, []string{"--name", h.Name})...)
+	w.run(h.namespace, slices.Concat([]string{program, "--home", h.Home, "machine"}, args, []string{"--name", h.Name})...)
 	must(w.t, h.Start(w.ctx))
 }
 

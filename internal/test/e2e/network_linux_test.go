@@ -41,7 +41,7 @@ func TestNetworkRelay(t *testing.T) {
 	w.join(b, a) // b cannot reach its inviter
 	w.checkSync("through the relay", a, b)
 
-	lockstep(t, w.ctx, server.Node, 0, "node", "set", server.Name, "vote=never")
+	lockstep(t, w.ctx, server.Node, 0, "machine", "set", server.Name, "vote=never")
 	eventually(t, w.ctx, "a laptop to lead", func() bool { return waitLeader(t, w.ctx, w.cluster) != server.Node })
 	w.checkSync("with the leader behind NAT", a, b)
 
@@ -86,7 +86,7 @@ func TestNetworkWithoutMDNS(t *testing.T) {
 		}
 	}
 	w.move(60, true, a, b)
-	lockstep(t, w.ctx, b.Node, 0, "node", "set", a.Name, "address=10.77.0.60:7417")
+	lockstep(t, w.ctx, b.Node, 0, "machine", "set", a.Name, "address=10.77.0.60:7417")
 	w.checkSync("both moved, and the address was set", a, b)
 
 	must(t, stranger.SetReadDeadline(time.Now().Add(100*time.Millisecond)))

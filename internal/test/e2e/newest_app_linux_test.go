@@ -67,7 +67,7 @@ func (s newestAppServer) addApp() api.Pairing {
 // expectStored checks the content of FOLDER:PATH.
 func (s newestAppServer) expectStored(file string, want []byte) {
 	s.t.Helper()
-	got := lockstep(s.t, s.ctx, s.node, 0, "cat", file+"@head").Stdout
+	got := lockstep(s.t, s.ctx, s.node, 0, "history", "cat", file+"@head").Stdout
 	if got != string(want) {
 		s.t.Errorf("%s has %d bytes that start with %.40q, want %d that start with %.40q", file, len(got), got, len(want), want)
 	}

@@ -407,7 +407,7 @@ func (s *appStorm) check(tookTurns bool) {
 		case !save.isReplaced && !isHistoryEnough && !isOnDesktop:
 			s.t.Errorf("nobody has replaced %.20q, but it is gone; history has it as %q", content, version)
 		case isInHistory:
-			if got := lockstep(s.t, s.ctx, s.server, 0, "cat", version).Stdout; got != content {
+			if got := lockstep(s.t, s.ctx, s.server, 0, "history", "cat", version).Stdout; got != content {
 				s.t.Errorf("%s has %.20q, want %.20q", version, got, content)
 			}
 		case save.hasArrived || !save.isReplaced:

@@ -160,7 +160,7 @@ func TestAddFolderWithoutQuorum(t *testing.T) {
 	lockstep(t, ctx, laptop, 0, "wait", "--timeout", "1m")
 	lockstep(t, ctx, desktop, 0, "status", "--linearizable")
 	for _, name := range []string{"photos", "music"} {
-		if got := lockstep(t, ctx, desktop, 0, "cat", name+":file@head").Stdout; got != name {
+		if got := lockstep(t, ctx, desktop, 0, "history", "cat", name+":file@head").Stdout; got != name {
 			t.Errorf("%s:file is %q", name, got)
 		}
 	}
@@ -191,9 +191,9 @@ func TestRefusalsWithoutQuorumSayWhatToDo(t *testing.T) {
 			}
 		})
 	}
-	check(newcomer, "join", invite.Token, "--name", "c", "--listen", "127.0.0.1:0")
+	check(newcomer, "machine", "join", invite.Token, "--name", "c", "--listen", "127.0.0.1:0")
 	for _, command := range []string{
-		"invite", "doctor", "node rm a --force --yes", "node set a vote=never", "leave --yes", "tag v1 " + folderName,
+		"invite", "doctor", "machine rm a --force --yes", "machine set a vote=never", "machine leave --yes", "history tag v1 " + folderName,
 		"share add " + folderName + " friend", "folder set " + folderName + " merge=text", "status --linearizable",
 		"wait --timeout 1s", "wait --peers", "wait --linearizable",
 	} {
@@ -241,7 +241,7 @@ func TestPendingFolderIsNotMergedUnasked(t *testing.T) {
 	lockstep(t, ctx, laptop, 0, "folder", "add", dirs["merged"])
 	lockstep(t, ctx, laptop, 0, "wait", "--timeout", "1m")
 	for file, code := range map[string]int{"apart:private": 1, "mine:private": 0, "merged:private": 0} {
-		lockstep(t, ctx, laptop, code, "cat", file+"@head")
+		lockstep(t, ctx, laptop, code, "history", "cat", file+"@head")
 	}
 	for _, name := range []string{"merged", "empty"} {
 		if _, err := os.Stat(filepath.Join(dirs[name], "public")); err != nil {

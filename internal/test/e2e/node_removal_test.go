@@ -21,13 +21,13 @@ import (
 // noHeartbeats is an environment setting that suppresses a node's periodic heartbeats.
 const noHeartbeats = "LOCKSTEP_FAILPOINTS=peers/heartbeat=error"
 
-// dryRunRemove runs `node rm --dry-run` on n to find the data that only other has.
+// dryRunRemove runs `machine rm --dry-run` on n to find the data that only other has.
 func dryRunRemove(t *testing.T, ctx context.Context, n *harness.Node, other string) api.NodeRemoveResult {
 	t.Helper()
-	return decode[api.NodeRemoveResult](t, lockstep(t, ctx, n, 0, "node", "rm", other, "--dry-run", "--json").Stdout)
+	return decode[api.NodeRemoveResult](t, lockstep(t, ctx, n, 0, "machine", "rm", other, "--dry-run", "--json").Stdout)
 }
 
-// `node rm` accounts for commits that the target made after its last heartbeat.
+// `machine rm` accounts for commits that the target made after its last heartbeat.
 func TestRemoveNodeWithRecentCommits(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
@@ -43,10 +43,10 @@ func TestRemoveNodeWithRecentCommits(t *testing.T) {
 	if got := dryRunRemove(t, ctx, b, "a"); len(got.FilesAtRisk) != 1 {
 		t.Errorf("dry run does not report that only a has y: %+v", got)
 	}
-	checkFails(t, ctx, b, 1, []string{folderName, "--force"}, "node", "rm", "a")
+	checkFails(t, ctx, b, 1, []string{folderName, "--force"}, "machine", "rm", "a")
 	lockstep(t, ctx, b, 0, "folder", "resume", folderName)
 	lockstep(t, ctx, b, 0, "wait", folderName)
-	lockstep(t, ctx, b, 0, "node", "rm", "a")
+	lockstep(t, ctx, b, 0, "machine", "rm", "a")
 	if got := snapshot(t, b); len(got) != 2 {
 		t.Errorf("b has %v", got)
 	}
@@ -67,10 +67,10 @@ func TestOverwriteRenamedFileAfterNodeRemoval(t *testing.T) {
 	waitSynced(t, ctx, c, a)
 	must(t, os.Rename(treePath(b, "moved"), treePath(b, "large")))
 	waitSynced(t, ctx, c, b)
-	lockstep(t, ctx, b, 0, "tag", "then", folderName)
+	lockstep(t, ctx, b, 0, "history", "tag", "then", folderName)
 	lockstep(t, ctx, b, 0, "folder", "set", folderName, "retention=last=1")
 	lockstep(t, ctx, b, 0, "folder", "retention", folderName, "--apply")
-	lockstep(t, ctx, b, 0, "node", "rm", "a")
+	lockstep(t, ctx, b, 0, "machine", "rm", "a")
 	must(t, a.Kill())
 	waitPacked(t, ctx, b, 1_020_000)
 	for _, name := range []string{"small", "large"} {
@@ -78,7 +78,7 @@ func TestOverwriteRenamedFileAfterNodeRemoval(t *testing.T) {
 	}
 	lockstep(t, ctx, b, 0, "wait", folderName)
 	for now, then := range map[string]string{"small": "small", "large": "moved"} {
-		if got := lockstep(t, ctx, b, 0, "cat", folderName+":"+now+"@then").Stdout; got != files[then] {
+		if got := lockstep(t, ctx, b, 0, "history", "cat", folderName+":"+now+"@then").Stdout; got != files[then] {
 			t.Errorf("%s has wrong content (%d bytes)", now, len(got))
 		}
 	}
@@ -122,13 +122,13 @@ func TestRemoveNodeReplicatesOldVersions(t *testing.T) {
 			if got := dryRunRemove(t, ctx, b, "a"); !slices.Equal(got.HistoryAtRisk, []string{folderName}) || len(got.FilesAtRisk) != 0 {
 				t.Errorf("dry run for a = %+v, want only old versions at risk", got)
 			}
-			checkFails(t, ctx, b, 1, []string{"may exist only on a", "--force"}, "node", "rm", "a")
+			checkFails(t, ctx, b, 1, []string{"may exist only on a", "--force"}, "machine", "rm", "a")
 			if got := dryRunRemove(t, ctx, a, "b"); len(got.HistoryAtRisk)+len(got.FilesAtRisk) != 0 {
 				t.Errorf("dry run for b = %+v, want nothing at risk", got)
 			}
 			must(t, errors.Join(b.Stop(ctx), b.Start(ctx)))
 			waitSynced(t, ctx, c, a)
-			got := decode[api.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "node", "rm", "a", "--json").Stdout)
+			got := decode[api.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "machine", "rm", "a", "--json").Stdout)
 			if len(got.HistoryAtRisk)+len(got.FilesAtRisk) != 0 {
 				t.Errorf("node rm = %+v, want nothing lost", got)
 			}
@@ -152,7 +152,7 @@ func TestRemoveLastFullReplicaIsRefused(t *testing.T) {
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
 	only := func() []string {
 		t.Helper()
-		return decode[api.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "node", "rm", "a", "--dry-run", "--json").Stdout).FilesAtRisk
+		return decode[api.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "machine", "rm", "a", "--dry-run", "--json").Stdout).FilesAtRisk
 	}
 	if got := only(); len(got) != 0 {
 		t.Errorf("b has a full copy, but folders %v are reported as only on a\n%s\n%s", got, lockstep(t, ctx, b, 0, "status", "--json").Stdout, lockstep(t, ctx, a, 0, "status", "--json").Stdout)
@@ -162,10 +162,10 @@ func TestRemoveLastFullReplicaIsRefused(t *testing.T) {
 	if got := only(); len(got) != 1 || got[0] != folderName {
 		t.Errorf("folders only on a = %v, want the folder that b syncs partially", got)
 	}
-	checkFails(t, ctx, b, 1, []string{folderName, "--force"}, "node", "rm", "a")
+	checkFails(t, ctx, b, 1, []string{folderName, "--force"}, "machine", "rm", "a")
 }
 
-// The daemon running `node rm` is killed after demoting the target, either before or after
+// The daemon running `machine rm` is killed after demoting the target, either before or after
 // re-replicating its versions. The target remains a working member. Running the command again
 // completes the removal and loses no version.
 func TestKillDuringNodeRemoval(t *testing.T) {
@@ -195,7 +195,7 @@ func testKillDuringNodeRemoval(t *testing.T, point string) {
 	write("1", "2", "3")
 	must(t, a.Start(ctx, failpoint.Env+"="+point+"=kill@1"))
 	waitSynced(t, ctx, c, gone)
-	if r, err := a.Run(ctx, "node", "rm", gone.Name); err != nil || r.Code == 0 {
+	if r, err := a.Run(ctx, "machine", "rm", gone.Name); err != nil || r.Code == 0 {
 		t.Fatalf("node rm: exit %d, %v; want failure because the daemon is killed\n%s%s", r.Code, err, r.Stdout, r.Stderr)
 	}
 	must(t, waitExit(ctx, a))
@@ -208,7 +208,7 @@ func testKillDuringNodeRemoval(t *testing.T, point string) {
 
 	must(t, a.Start(ctx))
 	waitSynced(t, ctx, c, gone)
-	lockstep(t, ctx, a, 0, "node", "rm", gone.Name)
+	lockstep(t, ctx, a, 0, "machine", "rm", gone.Name)
 	must(t, gone.Kill())
 	st, err = api.OpStatus.Call(ctx, a.Client(), api.StatusRequest{})
 	if err != nil || len(st.Cluster.Nodes) != 2 {
@@ -220,7 +220,7 @@ func testKillDuringNodeRemoval(t *testing.T, point string) {
 			t.Errorf("%s has %d versions, want 6", n.Name, len(all))
 		}
 		for i, v := range all {
-			if got := lockstep(t, ctx, n, 0, "cat", fmt.Sprintf("%s:x@%d", folderName, v.Revision)).Stdout; got != strconv.Itoa(len(all)-1-i) {
+			if got := lockstep(t, ctx, n, 0, "history", "cat", fmt.Sprintf("%s:x@%d", folderName, v.Revision)).Stdout; got != strconv.Itoa(len(all)-1-i) {
 				t.Errorf("revision %d on %s is %q", v.Revision, n.Name, got)
 			}
 		}
@@ -237,7 +237,7 @@ func writeTagged(t *testing.T, ctx context.Context, n *harness.Node) harness.Tre
 		writeFile(t, n, fmt.Sprint("f", i), randomBytes(byte(i), 1000+50_000*i))
 	}
 	lockstep(t, ctx, n, 0, "wait", folderName, "--all")
-	lockstep(t, ctx, n, 0, "tag", "then", folderName)
+	lockstep(t, ctx, n, 0, "history", "tag", "then", folderName)
 	return snapshot(t, n)
 }
 
@@ -252,7 +252,7 @@ func checkSurvivesOverwrite(t *testing.T, ctx context.Context, n *harness.Node, 
 	checkRestore(t, ctx, n, "then", tagged)
 }
 
-// When `node rm` returns, a remaining node has stored the current versions that the removed
+// When `machine rm` returns, a remaining node has stored the current versions that the removed
 // node wrote or kept for a thin peer. The node that runs the command need not sync the folder.
 func TestOverwriteAfterNodeRemoval(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
@@ -276,20 +276,20 @@ func TestOverwriteAfterNodeRemoval(t *testing.T) {
 				if got := runGC(t, ctx, remaining).Needed; got > 5000 {
 					t.Fatalf("%d bytes were not evicted", got)
 				}
-				checkFails(t, ctx, other, 1, []string{"history=auto"}, "node", "rm", leaving.Name)
+				checkFails(t, ctx, other, 1, []string{"history=auto"}, "machine", "rm", leaving.Name)
 				lockstep(t, ctx, remaining, 0, "folder", "set", folderName, "history=auto")
 			} else {
 				tagged = writeTagged(t, ctx, leaving)
 			}
 			must(t, harness.Until(ctx, "all members to be online", func() error { return checkOnline(ctx, other, 3) }))
-			lockstep(t, ctx, other, 0, "node", "rm", leaving.Name)
+			lockstep(t, ctx, other, 0, "machine", "rm", leaving.Name)
 			must(t, leaving.Kill())
 			checkSurvivesOverwrite(t, ctx, remaining, tagged)
 		})
 	}
 }
 
-// `node rm --force` does not wait for re-replication, and status reports the history that is
+// `machine rm --force` does not wait for re-replication, and status reports the history that is
 // still at risk.
 func TestForcedRemovalReportsPendingReplication(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
@@ -301,10 +301,10 @@ func TestForcedRemovalReportsPendingReplication(t *testing.T) {
 	must(t, remaining.Start(ctx, failingKeeper))
 	writeTagged(t, ctx, leaving)
 	must(t, harness.Until(ctx, "all members to be online", func() error { return checkOnline(ctx, remaining, 2) }))
-	if r := lockstep(t, ctx, remaining, 1, "node", "rm", leaving.Name); !strings.Contains(r.Stderr, "cannot store the latest versions") {
+	if r := lockstep(t, ctx, remaining, 1, "machine", "rm", leaving.Name); !strings.Contains(r.Stderr, "cannot store the latest versions") {
 		t.Errorf("node rm does not report the failed re-replication: %s", r.Stderr)
 	}
-	lockstep(t, ctx, remaining, 0, "node", "rm", leaving.Name, "--force")
+	lockstep(t, ctx, remaining, 0, "machine", "rm", leaving.Name, "--force")
 	if out := lockstep(t, ctx, remaining, 0, "status").Stdout; !strings.Contains(strings.Join(strings.Fields(out), " "), "history from revision 1 on has 0 of 1 confirmed copies") {
 		t.Errorf("status:\n%s", out)
 	}
@@ -327,10 +327,10 @@ func TestRemoveNodeWithUncommittedLocalChanges(t *testing.T) {
 	writeFile(t, remaining, "f3", []byte("overwritten"))
 	must(t, os.Remove(treePath(remaining, "f4")))
 	must(t, harness.Until(ctx, "all members to be online", func() error { return checkOnline(ctx, remaining, 2) }))
-	checkFails(t, ctx, remaining, 1, []string{"is paused on", "resume"}, "node", "rm", leaving.Name)
+	checkFails(t, ctx, remaining, 1, []string{"is paused on", "resume"}, "machine", "rm", leaving.Name)
 	lockstep(t, ctx, remaining, 0, "folder", "resume", folderName)
 	lockstep(t, ctx, remaining, 0, "wait", folderName)
-	lockstep(t, ctx, remaining, 0, "node", "rm", leaving.Name)
+	lockstep(t, ctx, remaining, 0, "machine", "rm", leaving.Name)
 	must(t, leaving.Kill())
 	checkRestore(t, ctx, remaining, "then", tagged)
 }
@@ -351,7 +351,7 @@ func TestRemoveNodeWithHaltedFolder(t *testing.T) {
 		}
 		return err
 	}))
-	checkFails(t, ctx, remaining, 1, []string{"may have the only up-to-date copy"}, "node", "rm", leaving.Name)
+	checkFails(t, ctx, remaining, 1, []string{"may have the only up-to-date copy"}, "machine", "rm", leaving.Name)
 }
 
 // If the other keeper has died, another node takes over.
@@ -361,14 +361,14 @@ func TestRemoveNodeWhenReplicationTargetDies(t *testing.T) {
 	ctx := testContext(t, 3*time.Minute)
 	c := startCluster(t, ctx, 3)
 	successor, other, leaving := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-	lockstep(t, ctx, other, 0, "node", "demote", successor.Name)
+	lockstep(t, ctx, other, 0, "machine", "demote", successor.Name)
 	for _, n := range []*harness.Node{successor, leaving} {
 		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=full")
 	}
 	waitKeepers(t, ctx, other, successor.Name, leaving.Name)
 	must(t, successor.Kill())
 	tagged := writeTagged(t, ctx, leaving)
-	lockstep(t, ctx, other, 0, "node", "rm", leaving.Name)
+	lockstep(t, ctx, other, 0, "machine", "rm", leaving.Name)
 	must(t, leaving.Kill())
 	checkSurvivesOverwrite(t, ctx, other, tagged)
 }
@@ -394,7 +394,7 @@ func TestLeaderLeaves(t *testing.T) {
 		lockstep(t, ctx, n, 0, "folder", "resume", folderName)
 	}
 	lockstep(t, ctx, leaver, 0, "wait", "--all")
-	checkFails(t, ctx, leaver, 1, []string{"old versions", "--force"}, "leave", "--yes")
+	checkFails(t, ctx, leaver, 1, []string{"old versions", "--force"}, "machine", "leave", "--yes")
 
 	lockstep(t, ctx, others[0], 0, "folder", "set", folderName, "history=full")
 	must(t, harness.Until(ctx, "the departure", func() error {
@@ -407,7 +407,7 @@ func TestLeaderLeaves(t *testing.T) {
 	writeFile(t, others[0], "later", []byte("later"))
 	lockstep(t, ctx, others[0], 0, "wait", "--all")
 	checkMemberNames(t, ctx, others[0], others[0].Name, others[1].Name)
-	if got := lockstep(t, ctx, others[0], 0, "cat", folderName+":f@1").Stdout; got != "old" {
+	if got := lockstep(t, ctx, others[0], 0, "history", "cat", folderName+":f@1").Stdout; got != "old" {
 		t.Errorf("the first version is %q, want old", got)
 	}
 }

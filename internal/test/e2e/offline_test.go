@@ -72,17 +72,17 @@ func TestOfflineHistory(t *testing.T) {
 		t.Helper()
 		checkVersions(t, ctx, n, "mine", "oops\n", "good\n", "draft\n", "first mine")
 		for _, version := range good {
-			prints(n, "good\n", "cat", version)
+			prints(n, "good\n", "history", "cat", version)
 		}
-		prints(n, "-good\n+oops\n", "diff", good[0])
+		prints(n, "-good\n+oops\n", "history", "diff", good[0])
 	}
 	checkGood(laptop)
 	prints(laptop, deleted.Queued, "log", folderName)
 	prints(laptop, deleted.Queued, "ls", "--deleted", folderName)
 	prints(laptop, "renamed", "ls", folderName)
 	checkRestore(t, ctx, laptop, "head", snapshot(t, laptop))
-	checkFails(t, ctx, laptop, 1, []string{"no revision"}, "diff", fmt.Sprintf("%s@%d", folderName, head+1))
-	checkFails(t, ctx, desktop, 1, []string{"no save"}, "cat", good[0])
+	checkFails(t, ctx, laptop, 1, []string{"no revision"}, "history", "diff", fmt.Sprintf("%s@%d", folderName, head+1))
+	checkFails(t, ctx, desktop, 1, []string{"no save"}, "history", "cat", good[0])
 
 	time.Sleep(time.Until(deleted.Time.Add(time.Second))) // A shorter delay is not shown in the log.
 	laptop.Heal()
@@ -127,7 +127,7 @@ func TestOfflineRollback(t *testing.T) {
 	}
 	before := snapshot(t, laptop)
 	must(t, os.RemoveAll(treePath(laptop, "d")))
-	lockstep(t, ctx, laptop, 0, "undelete", folderName+":d")
+	lockstep(t, ctx, laptop, 0, "undo", "--deleted", folderName+":d")
 	checkTree(before)
 	must(t, os.RemoveAll(treePath(laptop, "d/sub")))
 	writeFile(t, laptop, "d/added", []byte("added"))
@@ -166,7 +166,7 @@ func TestOfflineRollbackChangesNothingIfItCannotFinish(t *testing.T) {
 	waitSynced(t, ctx, c, laptop)
 	lockstep(t, ctx, laptop, 0, "folder", "pause", folderName)
 	writeFile(t, desktop, "missed", []byte("never on the laptop"))
-	lockstep(t, ctx, desktop, 0, "tag", "then", folderName+"@head")
+	lockstep(t, ctx, desktop, 0, "history", "tag", "then", folderName+"@head")
 	writeFile(t, desktop, "missed", []byte("second"))
 	must(t, os.Remove(treePath(desktop, "d/b")))
 	lockstep(t, ctx, desktop, 0, "wait", folderName)

@@ -129,7 +129,7 @@ func (r releaseTest) lead(c *harness.Cluster, n *harness.Node) {
 			return nil
 		}
 		leader := waitLeader(r.t, r.ctx, c)
-		res, err := leader.Run(r.ctx, "node", "transfer-leadership", n.Name)
+		res, err := leader.Run(r.ctx, "machine", "transfer-leadership", n.Name)
 		must(r.t, err)
 		return fmt.Errorf("%s was leading: %s", leader.Name, res.Stderr)
 	}))
@@ -139,8 +139,8 @@ func (r releaseTest) lead(c *harness.Cluster, n *harness.Node) {
 func (r releaseTest) finish(n *harness.Node) {
 	r.t.Helper()
 	r.checkLevel(level.Floor, n)
-	waitOutput(r.t, r.ctx, n, 0, "finishing would", "upgrade", "finish", "--dry-run")
-	r.run(n, "upgrade", "finish", "--yes")
+	waitOutput(r.t, r.ctx, n, 0, "finishing would", "machine", "upgrade", "finish", "--dry-run")
+	r.run(n, "machine", "upgrade", "finish", "--yes")
 	r.checkLevel(level.Latest, n)
 }
 
@@ -250,7 +250,7 @@ func TestOldReleaseRelay(t *testing.T) {
 		must(r.t, c.PartitionBetween(a, b, harness.Reset))
 		check := func(label string) {
 			r.checkSyncs(label, a, b)
-			waitOutput(r.t, r.ctx, b, 0, `"route":"relayed","via":"relay"`, "node", "ls", "--json")
+			waitOutput(r.t, r.ctx, b, 0, `"route":"relayed","via":"relay"`, "machine", "ls", "--json")
 		}
 		check("equal ends")
 		r.install(b, program)
@@ -324,8 +324,8 @@ func TestOldReleaseReinstalled(t *testing.T) {
 		}
 	}
 	r.checkSyncs("back", a, b, guest)
-	r.run(a, "verify")
-	r.run(b, "verify")
+	r.run(a, "history", "verify")
+	r.run(b, "history", "verify")
 	r.checkSameRows(c)
 }
 

@@ -96,12 +96,12 @@ func (r releaseTest) useCommands(n, other *harness.Node, folder string) {
 	must(t, os.Symlink("f.txt", path(n, "symlink")))
 	save("dir/secret", "secret of "+folder)
 	save("f.txt", text)
-	r.run(n, "tag", "first", folder)
-	r.run(n, "commit", path(n, ""), "-m", "Rename", "--", "mv", path(n, "dir"), path(n, "moved"))
+	r.run(n, "history", "tag", "first", folder)
+	r.run(n, "history", "commit", path(n, ""), "-m", "Rename", "--", "mv", path(n, "dir"), path(n, "moved"))
 	must(t, os.Remove(path(n, "moved/secret")))
 	save("f.txt", "a mistake")
 	r.run(n, "undo", folder+":f.txt")
-	r.run(n, "undelete", folder+":moved/secret")
+	r.run(n, "undo", "--deleted", folder+":moved/secret")
 	waitContent(t, r.ctx, path(other, "moved/secret"), "secret of "+folder)
 
 	// Conflicts
@@ -124,17 +124,17 @@ func (r releaseTest) useCommands(n, other *harness.Node, folder string) {
 	r.run(n, "share", "link", folder+":f.txt@first")
 	r.run(n, "share", "link", folder+":dir", "--upload-only")
 	r.run(n, "invite", "revoke", r.run(n, "invite"))
-	r.run(n, "node", "set", other.Name, "vote=always")
-	r.run(n, "node", "set", other.Name, "vote=auto")
+	r.run(n, "machine", "set", other.Name, "vote=always")
+	r.run(n, "machine", "set", other.Name, "vote=auto")
 
 	// Settings and erasure
 	r.run(n, "folder", "set", folder, "merge=text", "copies=3")
 	editOnBoth("top\n"+text, text+"bottom\n")
 	waitContent(t, r.ctx, path(n, "f.txt"), "top\n"+text+"bottom\n")
 	save("dir/secret", "redacted")
-	r.run(n, "purge", folder+":dir/secret", "--keep-current", "--yes")
-	r.run(n, "tag", "last", folder)
-	r.run(n, "tag", "--delete", "first", folder)
+	r.run(n, "history", "purge", folder+":dir/secret", "--keep-current", "--yes")
+	r.run(n, "history", "tag", "last", folder)
+	r.run(n, "history", "tag", "--delete", "first", folder)
 	r.run(n, "folder", "set", folder, "retention=last=8")
 	r.run(n, "folder", "retention", folder, "--apply")
 	r.run(n, "folder", "rm", folder, "--everywhere")
@@ -342,7 +342,7 @@ func (l *upgradeLoad) checkHistory(c *harness.Cluster) {
 				continue
 			}
 			target := fmt.Sprintf("%s:%s@%d", folderName, author.Name, revision)
-			if got := l.run(c.Nodes[i%len(c.Nodes)], "cat", target); got != string(content) {
+			if got := l.run(c.Nodes[i%len(c.Nodes)], "history", "cat", target); got != string(content) {
 				t.Errorf("%s is %q, want %q", target, got, content)
 			}
 		}

@@ -26,9 +26,9 @@ func TestOldReleaseRefusesHome(t *testing.T) {
 		writeFile(t, n, "unsent by "+n.Name, []byte("kept"))
 		n.Binary = r.old
 		r.checkRefusesHome(n, tooNew, "doctor")
-		r.checkRefusesHome(n, tooNew, "init")
+		r.checkRefusesHome(n, tooNew, "init") // That release has no `machine init`.
 		r.checkRefusesHome(n, "is not running", "status")
-		r.checkRefusesHome(n, "is not running", "leave", "--yes")
+		r.checkRefusesHome(n, "is not running", "machine", "leave", "--yes")
 		r.checkRefusesHome(n, tooNew, "daemon")
 		r.checkRefusesHome(n, tooNew, "up", n.Tree)
 		n.Binary = binary
@@ -71,7 +71,7 @@ func TestOldReleaseBackup(t *testing.T) {
 	}
 	recoverWith := func(program string, flags ...string) (*harness.Node, string, error) {
 		n := r.newNode(newCluster(t, withoutProxies), "a", program)
-		cmd := exec.CommandContext(r.ctx, program, "--home", n.Home, "remote", "recover", backup.s3.URL("p"),
+		cmd := exec.CommandContext(r.ctx, program, "--home", n.Home, "backup", "recover", backup.s3.URL("p"),
 			"--endpoint", backup.s3.Endpoint, "--to", n.Tree, "--listen", "127.0.0.1:0")
 		cmd.Args = append(cmd.Args, flags...)
 		cmd.Env = append(backup.s3.Env(), "LOCKSTEP_RECOVERY_KEY="+key)

@@ -93,7 +93,7 @@ func (m separateMachines) checkMerged(t *testing.T, ctx context.Context, notes .
 	const previous = "lockstep --home .local/share/lockstep/previous-* "
 	out, _ := m.laptop.start(t, ctx, previous+"up")
 	waitLine(t, ctx, out, "folders not on this machine: notes, photos")
-	m.laptop.expect(t, ctx, 0, previous+"cat notes:both@1", "draft")
+	m.laptop.expect(t, ctx, 0, previous+"history cat notes:both@1", "draft")
 }
 
 // The join command that one machine printed also works on a machine that already runs `up`.
@@ -177,7 +177,7 @@ func sleepThroughJoin(t *testing.T, ctx context.Context) (all *harness.Cluster, 
 	t.Helper()
 	all = startCluster(t, ctx, 2)
 	a, b = all.Nodes[0], all.Nodes[1]
-	lockstep(t, ctx, a, 0, "node", "set", "b", "vote=never")
+	lockstep(t, ctx, a, 0, "machine", "set", "b", "vote=never")
 	must(t, a.Stop(ctx))
 	written := time.Now()
 	writeFile(t, b, "queued", []byte("from b"))
@@ -187,7 +187,7 @@ func sleepThroughJoin(t *testing.T, ctx context.Context) (all *harness.Cluster, 
 	c, err := all.Add(ctx, "c")
 	must(t, err)
 	addFolder(t, ctx, c)
-	lockstep(t, ctx, c, 0, "node", "set", "a", "vote=never")
+	lockstep(t, ctx, c, 0, "machine", "set", "a", "vote=never")
 	waitRoles(t, ctx, a, map[string]string{"a": "learner", "b": "learner", "c": "voter"})
 	writeFile(t, c, "new", []byte("from c"))
 	return all, a, b, c
@@ -219,7 +219,7 @@ func TestReturnWithInvite(t *testing.T) {
 			t.Parallel()
 			ctx := testContext(t, 2*time.Minute)
 			all, a, b, c := sleepThroughJoin(t, ctx)
-			lockstep(t, ctx, c, 0, "node", "rm", "a", "--force")
+			lockstep(t, ctx, c, 0, "machine", "rm", "a", "--force")
 			must(t, a.Stop(ctx))
 			want := api.JoinReconnected
 			switch state {
@@ -227,13 +227,13 @@ func TestReturnWithInvite(t *testing.T) {
 				_, err := rejoin.Begin(home.Dir(b.Home), "its Raft log was corrupt")
 				must(t, err)
 			case "removed":
-				lockstep(t, ctx, c, 0, "node", "rm", "b", "--force")
+				lockstep(t, ctx, c, 0, "machine", "rm", "b", "--force")
 				want = api.JoinNewMember
 			}
 			if state != "stopped" {
 				must(t, b.Start(ctx))
 			}
-			out := lockstep(t, ctx, b, 0, "join", newToken(t, ctx, c), "--json").Stdout
+			out := lockstep(t, ctx, b, 0, "machine", "join", newToken(t, ctx, c), "--json").Stdout
 			if got := decode[struct{ Join api.JoinResult }](t, out); got.Join.Outcome != want {
 				t.Errorf("join printed %s, want outcome %q", out, want)
 			}
@@ -259,7 +259,7 @@ func TestRejoinAtManualAddress(t *testing.T) {
 	_, err := rejoin.Begin(home.Dir(b.Home), "its Raft log was corrupt")
 	must(t, errors.Join(err, a.Start(ctx), b.Start(ctx)))
 	waitNotice(t, ctx, b, "lockstep machine set NAME address=")
-	lockstep(t, ctx, b, 0, "node", "set", "a", "address="+moved)
+	lockstep(t, ctx, b, 0, "machine", "set", "a", "address="+moved)
 	writeFile(t, a, "file", []byte("text"))
 	must(t, c.WaitEqual(ctx))
 }

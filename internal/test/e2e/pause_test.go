@@ -119,7 +119,7 @@ func TestPausedMachineStoresNoHistoryOfOtherFolders(t *testing.T) {
 	must(t, c.Share(ctx, folderName))
 	nas, err := c.Add(ctx, "nas") // It does not sync the folder.
 	must(t, err)
-	lockstep(t, ctx, desktop, 0, "node", "set", "nas", "server=true")
+	lockstep(t, ctx, desktop, 0, "machine", "set", "nas", "server=true")
 	writeFile(t, desktop, "note", []byte("first"))
 	lockstep(t, ctx, desktop, 0, "wait", "--copies", "2")
 

@@ -39,7 +39,7 @@ func testOverwriteEverywhere(t *testing.T, reflinks bool) {
 		moveIn(t, a, fmt.Sprint(i), map[string][]byte{"file": randomBytes(byte(i), size)})
 	}
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all", "--copies", "2")
-	lockstep(t, ctx, a, 0, "tag", "before", folderName)
+	lockstep(t, ctx, a, 0, "history", "tag", "before", folderName)
 	waitSynced(t, ctx, c, a)
 	before := snapshot(t, a)
 	for _, n := range c.Nodes {
@@ -49,7 +49,7 @@ func testOverwriteEverywhere(t *testing.T, reflinks bool) {
 		if packed := max(atFirst, bytesBelow(packs)); reflinks && packed >= photo {
 			t.Errorf("%s has copied %d bytes", n.Name, packed)
 		}
-		lockstep(t, ctx, n, 0, "verify")
+		lockstep(t, ctx, n, 0, "history", "verify")
 	}
 	for _, n := range c.Nodes { // Neither daemon gets a chance to rescue anything.
 		must(t, n.Stop(ctx))
@@ -82,7 +82,7 @@ func TestPurgeOfAReflink(t *testing.T) {
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all", "--copies", "2")
 	must(t, os.RemoveAll(treePath(a, "secret")))
 	waitSynced(t, ctx, c, a)
-	lockstep(t, ctx, a, 0, "purge", folderName+":secret", "--yes")
+	lockstep(t, ctx, a, 0, "history", "purge", folderName+":secret", "--yes")
 	stored := func(n *harness.Node) int64 {
 		return bytesBelow(home.Dir(n.Home).PacksDir(), home.Dir(n.Home).ClonesDir())
 	}
@@ -211,7 +211,7 @@ func TestHistoryInTheWayOfFiles(t *testing.T) {
 	}
 	lockstep(t, ctx, laptop, 0, strings.Fields(remedy)...)
 	waitKeepers(t, ctx, laptop, nas.Name)
-	lockstep(t, ctx, laptop, 0, "gc", "--now", "--yes")
+	lockstep(t, ctx, laptop, 0, "history", "gc", "--now", "--yes")
 	must(t, c.WaitEqual(ctx))
 }
 
@@ -270,9 +270,9 @@ func TestImportThatNobodyStores(t *testing.T) {
 	moveIn(t, a, "photos", halfADiskOfPhotos())
 	lockstep(t, ctx, a, 0, "folder", "add", a.Tree, "--name", folderName)
 	waitReplication(t, ctx, a, func(r api.Replication) bool { return strings.Contains(r.Summary, "28 versions") })
-	for _, args := range [][]string{{"wait", folderName}, {"tag", "import", folderName}} {
+	for _, args := range [][]string{{"wait", folderName}, {"history", "tag", "import", folderName}} {
 		if r := lockstep(t, ctx, a, 1, args...); !strings.Contains(r.Stderr, "no room") {
-			t.Errorf("%s says %q", args[0], r.Stderr)
+			t.Errorf("%s says %q", args, r.Stderr)
 		}
 	}
 	if r := lockstep(t, ctx, a, 5, "status", "--check"); !strings.Contains(r.Stdout+r.Stderr, "photos/") {
@@ -286,7 +286,7 @@ func TestImportThatNobodyStores(t *testing.T) {
 		lockstep(t, ctx, a, 1, "wait", folderName)
 	}
 	first := fmt.Sprintf("%s:note@%d", folderName, versions(t, ctx, a, "note")[1].Revision)
-	if got := lockstep(t, ctx, a, 0, "cat", first).Stdout; got != "first" {
+	if got := lockstep(t, ctx, a, 0, "history", "cat", first).Stdout; got != "first" {
 		t.Errorf("a later save reads %q", got)
 	}
 

@@ -112,7 +112,7 @@ func newPowerTest(t *testing.T, layout diskLayout, rnd *rand.Rand) *powerTest {
 	must(t, server.Init(ctx, "init"))
 	must(t, os.WriteFile(filepath.Join(server.Home, "config.toml"), fmt.Appendf(nil, "webdav_listen = %q\n", freeAddress(t)), 0o600))
 	must(t, server.Start(ctx))
-	lockstep(t, ctx, server, 0, "node", "set", server.Name, "server=true")
+	lockstep(t, ctx, server, 0, "machine", "set", server.Name, "server=true")
 	for _, laptop := range p.machines[1:] {
 		invite, err := api.OpInvite.Call(ctx, server.Client(), api.InviteRequest{Role: "auto", TTL: time.Hour})
 		must(t, err)

@@ -184,7 +184,7 @@ func TestServerKeepsAnOwnFolder(t *testing.T) {
 		machine.expectWords(0, "history gc --now --yes")
 		must(t, machine.node.Stop(machine.ctx))
 		must(t, machine.node.Start(machine.ctx))
-		machine.expectWords(0, "cat sam:diary.txt@head", diaryText)
+		machine.expectWords(0, "history cat sam:diary.txt@head", diaryText)
 	}
 	survivesCollection(server)
 	h.expectPhoneReads()
@@ -288,7 +288,7 @@ func TestOwnFolderAfterALaptopCarriesOn(t *testing.T) {
 			_, err := api.OpBackupReconnect.Call(laptop.ctx, laptop.node.Client(), request)
 			must(t, err)
 			laptop.awaitOwnFolder("b", reason.OwnFolderNeedsServer.Code())
-			laptop.expectWords(0, "cat sam:diary.txt@head", diaryText)
+			laptop.expectWords(0, "history cat sam:diary.txt@head", diaryText)
 		})
 	}
 }
@@ -319,7 +319,7 @@ func TestBrowserLeavesOutAPrivateFolder(t *testing.T) {
 	t.Log("a checkpoint has the folder too")
 	u.save(u.desktop, "plan.md", "ours, again")
 	lockstep(t, u.ctx, u.laptop, 0, "wait", folderName, "--copies", "2") // Only keepers take checkpoints.
-	lockstep(t, u.ctx, u.laptop, 0, "purge", folderName+":plan.md", "--keep-current", "--yes")
+	lockstep(t, u.ctx, u.laptop, 0, "history", "purge", folderName+":plan.md", "--keep-current", "--yes")
 	lockstep(t, u.ctx, u.laptop, 0, "wait", "--all")
 	u.click("Advanced pages", "Checkpoints")
 	u.see("Up to revision")

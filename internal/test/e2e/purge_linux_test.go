@@ -28,7 +28,7 @@ func TestPurgeErasesClones(t *testing.T) {
 		t.Fatal("the file has no clone")
 	}
 	must(t, os.Remove(treePath(n, "f")))
-	lockstep(t, ctx, n, 0, "purge", folderName+":f", "--yes")
+	lockstep(t, ctx, n, 0, "history", "purge", folderName+":f", "--yes")
 	checkErased(t, ctx, n, 1, secret[:48])
 }
 

@@ -70,20 +70,20 @@ func TestPurgeErasesEveryDisk(t *testing.T) {
 	writeFile(t, a, "d/large", slices.Concat(shared, secret))
 	writeFile(t, a, "key", secret)
 	waitSynced(t, ctx, c, a)
-	lockstep(t, ctx, a, 0, "tag", "before", folderName)
+	lockstep(t, ctx, a, 0, "history", "tag", "before", folderName)
 	writeFile(t, b, ".lockstep/reverted/earlier/key", secret)
 	must(t, offline.Stop(ctx))
 	waitLeader(t, ctx, c)
 
 	must(t, os.RemoveAll(treePath(a, "d")))
-	lockstep(t, ctx, a, 0, "purge", folderName+":d", "--yes")
+	lockstep(t, ctx, a, 0, "history", "purge", folderName+":d", "--yes")
 	checkErased(t, ctx, a, 1, slices.Concat(shared[len(shared)-8:], secret))
 	if len(filesWith(secret, a.Home)) == 0 {
 		t.Fatal("the search does not find the secret in the packs")
 	}
 	// This is too little garbage for an ordinary collection.
 	writeFile(t, a, "key", []byte("redacted"))
-	lockstep(t, ctx, a, 0, "purge", folderName+":key", "--yes", "--keep-current")
+	lockstep(t, ctx, a, 0, "history", "purge", folderName+":key", "--yes", "--keep-current")
 	_ = offline.Start(ctx, failpoint.Env+"=chunks.gc.copied=kill") // It may die before it is ready.
 	must(t, waitExit(ctx, offline))
 	_ = offline.Kill() // reap the process
@@ -97,15 +97,15 @@ func TestPurgeErasesEveryDisk(t *testing.T) {
 	waitSynced(t, ctx, c, a)
 	writeFile(t, b, "key", secret)
 	waitSynced(t, ctx, c, b)
-	lockstep(t, ctx, b, 0, "tag", "again", folderName)
+	lockstep(t, ctx, b, 0, "history", "tag", "again", folderName)
 	writeFile(t, b, "key", []byte("later"))
 	waitSynced(t, ctx, c, b)
 	for _, n := range c.Nodes {
 		runGC(t, ctx, n)
-		lockstep(t, ctx, n, 0, "verify")
-		checkFails(t, ctx, n, 1, []string{"purged"}, "cat", folderName+":key@before")
+		lockstep(t, ctx, n, 0, "history", "verify")
+		checkFails(t, ctx, n, 1, []string{"purged"}, "history", "cat", folderName+":key@before")
 		for version, want := range map[string][]byte{"innocent@before": shared, "key@again": secret} {
-			if lockstep(t, ctx, n, 0, "cat", folderName+":"+version).Stdout != string(want) {
+			if lockstep(t, ctx, n, 0, "history", "cat", folderName+":"+version).Stdout != string(want) {
 				t.Errorf("%s has the wrong content on %s", version, n.Name)
 			}
 		}
@@ -134,7 +134,7 @@ func purgePrunedFile(t *testing.T, want string, options ...func(*harness.Options
 	}
 	lockstep(t, ctx, n, 0, "folder", "set", folderName, "retention=last=1")
 	runGC(t, ctx, n)
-	if out := lockstep(t, ctx, n, 0, "purge", folderName+":key", "--yes").Stdout; !strings.Contains(out, want) {
+	if out := lockstep(t, ctx, n, 0, "history", "purge", folderName+":key", "--yes").Stdout; !strings.Contains(out, want) {
 		t.Fatalf("the file was not pruned: %s", out)
 	}
 	checkErased(t, ctx, n, 1, secret)
@@ -161,14 +161,14 @@ func TestPurgeWaitsForArchives(t *testing.T) {
 	must(t, os.CopyFS(n.Home, os.DirFS(staged)))
 	must(t, n.Start(ctx)) // The branch becomes a checkpoint, from which the purge erases the secret.
 	must(t, os.Remove(treePath(n, "key")))
-	lockstep(t, ctx, n, 0, "purge", folderName+":key", "--yes")
+	lockstep(t, ctx, n, 0, "history", "purge", folderName+":key", "--yes")
 	waitStorageNotice(t, ctx, n, "previous-secret once")
-	if out := lockstep(t, ctx, n, 0, "purge", "--list").Stdout; !strings.Contains(out, "pending") {
+	if out := lockstep(t, ctx, n, 0, "history", "purge", "--list").Stdout; !strings.Contains(out, "pending") {
 		t.Errorf("the previous home exists, but the list is:\n%s", out)
 	}
 	must(t, os.RemoveAll(filepath.Join(n.Home, "previous-secret")))
 	checkErased(t, ctx, n, 1, secret)
-	if got := lockstep(t, ctx, n, 0, "cat", folderName+":innocent@head", "--checkpoint", "branch-secret").Stdout; got != "text" {
+	if got := lockstep(t, ctx, n, 0, "history", "cat", folderName+":innocent@head", "--checkpoint", "branch-secret").Stdout; got != "text" {
 		t.Errorf("the rest of the branch reads %q", got)
 	}
 }
@@ -181,7 +181,7 @@ func TestRemovedFolderIsRestoredOrDestroyed(t *testing.T) {
 	secret := randomBytes(1, 48)
 	lockstep(t, ctx, b, 0, "folder", "set", folderName, "mode=receive")
 	writeFile(t, a, "f", secret)
-	lockstep(t, ctx, a, 0, "tag", "old", folderName)
+	lockstep(t, ctx, a, 0, "history", "tag", "old", folderName)
 	writeFile(t, a, "f", []byte("new"))
 	waitSynced(t, ctx, c, a)
 
@@ -197,7 +197,7 @@ func TestRemovedFolderIsRestoredOrDestroyed(t *testing.T) {
 	}
 	writeFile(t, a, "g", []byte("syncs again"))
 	waitSynced(t, ctx, c, a)
-	if lockstep(t, ctx, b, 0, "cat", folderName+":f@old").Stdout != string(secret) {
+	if lockstep(t, ctx, b, 0, "history", "cat", folderName+":f@old").Stdout != string(secret) {
 		t.Error("the old version has the wrong content")
 	}
 	if out := lockstep(t, ctx, b, 0, "folder", "ls").Stdout; !strings.Contains(out, "receive only") {

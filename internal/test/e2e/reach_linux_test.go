@@ -155,7 +155,7 @@ func TestReachThroughRelay(t *testing.T) {
 	ca := w.startAuthority(usualLifetime)
 	w.pair(w.relay.serve())
 	w.waitRoute(w.laptop, w.nas, w.relay)
-	if listing := w.command(w.laptop, "node", "ls"); !strings.Contains(listing, w.relay.address) {
+	if listing := w.command(w.laptop, "machine", "ls"); !strings.Contains(listing, w.relay.address) {
 		t.Errorf("node ls does not name the relay:\n%s", listing)
 	}
 

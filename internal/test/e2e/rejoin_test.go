@@ -144,7 +144,7 @@ func TestRejoinWithFormerPendingKey(t *testing.T) {
 	c := startCluster(t, ctx, 3)
 	a, b, gone := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	must(t, gone.Stop(ctx))
-	lockstep(t, ctx, a, 0, "node", "rm", gone.Name, "--force", "--yes")
+	lockstep(t, ctx, a, 0, "machine", "rm", gone.Name, "--force", "--yes")
 	must(t, b.Stop(ctx))
 	must(t, os.Rename(home.Dir(gone.Home).IdentityDir(), home.Dir(b.Home).Path(home.NextIdentityDir)))
 	must(t, b.Start(ctx))
@@ -194,12 +194,12 @@ func TestRecover(t *testing.T) {
 	a.Heal()
 	for _, n := range c.Nodes[1:] {
 		waitNotice(t, ctx, n, "the cluster has split")
-		lockstep(t, ctx, n, 0, "rejoin")
+		lockstep(t, ctx, n, 0, "machine", "rejoin")
 	}
 	waitIdle(t, ctx, c)
 	must(t, c.WaitEqual(ctx))
 	must(t, harness.Until(ctx, "b's new folder to reach a", func() error {
-		if r, err := a.Run(ctx, "cat", "extra:x@head"); err != nil || r.Stdout != "in b's new folder" {
+		if r, err := a.Run(ctx, "history", "cat", "extra:x@head"); err != nil || r.Stdout != "in b's new folder" {
 			return fmt.Errorf("%v: %s%s", err, r.Stdout, r.Stderr)
 		}
 		return nil
@@ -248,7 +248,7 @@ func TestSingleNodeLosesRaftLog(t *testing.T) {
 			want["after"] = "one"
 			for name, text := range want {
 				got, err := os.ReadFile(treePath(a, name))
-				if r := lockstep(t, ctx, a, 0, "cat", folderName+":"+name+"@head"); err != nil || r.Stdout != text || string(got) != text {
+				if r := lockstep(t, ctx, a, 0, "history", "cat", folderName+":"+name+"@head"); err != nil || r.Stdout != text || string(got) != text {
 					t.Errorf("%s is %q in history and %q on disk, want %q; read error: %v", name, r.Stdout, got, text, err)
 				}
 			}

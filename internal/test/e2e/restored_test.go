@@ -93,7 +93,7 @@ func TestMachineRestoredFromBeforeRetainedHistory(t *testing.T) {
 	restore()
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "retention=last=1")
 	lockstep(t, ctx, a, 0, "folder", "retention", folderName, "--apply")
-	lockstep(t, ctx, a, 0, "gc")
+	lockstep(t, ctx, a, 0, "history", "gc")
 	writeFile(t, b, "edited", []byte("today"))
 	must(t, b.Start(ctx))
 	waitNotice(t, ctx, b, "rejoined the others")
@@ -133,7 +133,7 @@ func TestRestoredQueueIsNotRepeated(t *testing.T) {
 	restore()
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "retention=last=1")
 	lockstep(t, ctx, a, 0, "folder", "retention", folderName, "--apply")
-	lockstep(t, ctx, a, 0, "gc")
+	lockstep(t, ctx, a, 0, "history", "gc")
 
 	must(t, a.Stop(ctx))
 	must(t, b.Start(ctx))

@@ -42,7 +42,7 @@ func TestRetention(t *testing.T) {
 		waitSynced(t, ctx, c, n)
 		text[waitIdle(t, ctx, c).HeadRevision] = want
 		if i == 3 {
-			lockstep(t, ctx, a, 0, "tag", "early", folderName)
+			lockstep(t, ctx, a, 0, "history", "tag", "early", folderName)
 		}
 	}
 	head := waitIdle(t, ctx, c).HeadRevision
@@ -75,7 +75,7 @@ func TestRetention(t *testing.T) {
 		for _, x := range plan.Revisions {
 			path := fmt.Sprintf("%s@%d", folderName, x.Revision)
 			if len(x.KeptBy) == 0 {
-				if got := lockstep(t, ctx, n, 1, "show", path); !strings.Contains(got.Stderr, fmt.Sprintf("revision %d of folder %q was pruned by its retention policy; ", x.Revision, folderName)) {
+				if got := lockstep(t, ctx, n, 1, "history", "show", path); !strings.Contains(got.Stderr, fmt.Sprintf("revision %d of folder %q was pruned by its retention policy; ", x.Revision, folderName)) {
 					t.Errorf("%s on %s: %s", path, n.Name, got.Stderr)
 				}
 				continue
@@ -86,7 +86,7 @@ func TestRetention(t *testing.T) {
 				t.Errorf("%s on %s has %q (%v), want %q", path, n.Name, got, err, text[x.Revision])
 			}
 		}
-		if got := lockstep(t, ctx, n, 0, "cat", folderName+":once.txt@head").Stdout; got != "written once\n" {
+		if got := lockstep(t, ctx, n, 0, "history", "cat", folderName+":once.txt@head").Stdout; got != "written once\n" {
 			t.Errorf("a current file from a pruned revision has content %q on %s", got, n.Name)
 		}
 	}
@@ -118,22 +118,22 @@ func TestPruneLargeRevisionInBatches(t *testing.T) {
 	lockstep(t, ctx, n, 0, "rollback", fmt.Sprintf("%s@%d", folderName, original), "--yes")
 	lockstep(t, ctx, n, 0, "wait", "--timeout", "5m")
 	lockstep(t, ctx, n, 0, "folder", "set", folderName, "retention=last=2")
-	lockstep(t, ctx, n, 0, "gc")
+	lockstep(t, ctx, n, 0, "history", "gc")
 	lockstep(t, ctx, n, 0, "ls", fmt.Sprintf("%s@%d", folderName, before))
 	lockstep(t, ctx, n, 0, "folder", "set", folderName, "retention=last=1")
 	must(t, n.Stop(ctx))
 	must(t, n.Start(ctx, failpoint.Env+"=prune/written=kill"))
-	_, _ = n.Run(ctx, "gc") // The daemon dies before it replies.
+	_, _ = n.Run(ctx, "history", "gc") // The daemon dies before it replies.
 	must(t, n.Kill())
 	must(t, n.Start(ctx))
 
 	writeFile(t, n, "between", []byte("committed between prune batches"))
 	lockstep(t, ctx, n, 0, "wait", "--timeout", "5m")
-	lockstep(t, ctx, n, 1, "show", fmt.Sprintf("%s@%d", folderName, before))
+	lockstep(t, ctx, n, 1, "history", "show", fmt.Sprintf("%s@%d", folderName, before))
 	if !hasUnsweptVersions(t, ctx, n) {
 		t.Error("the prune is complete although it was interrupted")
 	}
-	lockstep(t, ctx, n, 0, "gc")
+	lockstep(t, ctx, n, 0, "history", "gc")
 	if hasUnsweptVersions(t, ctx, n) {
 		t.Error("gc has not completed the prune")
 	}
@@ -142,7 +142,7 @@ func TestPruneLargeRevisionInBatches(t *testing.T) {
 			t.Errorf("%s has versions %+v, want only the rollback", p, got)
 		}
 	}
-	if v := decode[api.VerifyResult](t, lastLine(lockstep(t, ctx, n, 0, "verify", "--json").Stdout)); v.Problems != 0 {
+	if v := decode[api.VerifyResult](t, lastLine(lockstep(t, ctx, n, 0, "history", "verify", "--json").Stdout)); v.Problems != 0 {
 		t.Errorf("verify: %+v", v)
 	}
 }
@@ -204,7 +204,7 @@ func testRetainedVersions(t *testing.T, thin int, change ...func(*harness.Option
 		n := edit(i)
 		switch rnd.IntN(8) {
 		case 0:
-			lockstep(t, ctx, n, 0, "tag", fmt.Sprint("t", i, ".x"), folderName)
+			lockstep(t, ctx, n, 0, "history", "tag", fmt.Sprint("t", i, ".x"), folderName)
 			model.tagged[model.head] = true
 		case 1, 2:
 			lockstep(t, ctx, n, 0, "folder", "retention", folderName, "--apply")
@@ -213,7 +213,7 @@ func testRetainedVersions(t *testing.T, thin int, change ...func(*harness.Option
 		case 4, 5:
 			model.collect(t, ctx, n)
 		case 6:
-			killDuring(t, ctx, n, n, "gc")
+			killDuring(t, ctx, n, n, "history", "gc")
 		}
 	}
 	// A killed keeper may resume from an older watermark and publish that until it has checked the

@@ -187,12 +187,12 @@ func TestRollbackFileAndDirectory(t *testing.T) {
 		}
 		return nil
 	}))
-	if got := lockstep(t, ctx, a, 0, "cat", folderName+":d/x@head~1").Stdout; got != "x1" {
+	if got := lockstep(t, ctx, a, 0, "history", "cat", folderName+":d/x@head~1").Stdout; got != "x1" {
 		t.Errorf("cat = %q, want x1", got)
 	}
-	lockstep(t, ctx, a, 1, "cat", folderName+":d/x@9999")
-	lockstep(t, ctx, a, 1, "cat", folderName+":nothing@head")
-	lockstep(t, ctx, a, 1, "cat", folderName+":d@head")
+	lockstep(t, ctx, a, 1, "history", "cat", folderName+":d/x@9999")
+	lockstep(t, ctx, a, 1, "history", "cat", folderName+":nothing@head")
+	lockstep(t, ctx, a, 1, "history", "cat", folderName+":d@head")
 	lockstep(t, ctx, a, 1, "rollback", folderName+"@9999")
 	lockstep(t, ctx, a, 1, "rollback", folderName+"@no-such-tag")
 	lockstep(t, ctx, a, 1, "log", "no-such-folder:x")

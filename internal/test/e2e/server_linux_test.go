@@ -69,16 +69,16 @@ func TestServerGivesUpItsVote(t *testing.T) {
 		command string
 		want    map[string]string
 	}{
-		{"never", 0, "node set b vote=never", map[string]string{"a": "voter", "b": "learner"}},
-		{"rm", 0, "node rm b", map[string]string{"a": "voter"}},
-		{"leave", 1, "leave --yes", map[string]string{"a": "voter"}},
+		{"never", 0, "machine set b vote=never", map[string]string{"a": "voter", "b": "learner"}},
+		{"rm", 0, "machine rm b", map[string]string{"a": "voter"}},
+		{"leave", 1, "machine leave --yes", map[string]string{"a": "voter"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			ctx := testContext(t, 3*time.Minute)
 			c := startCluster(t, ctx, 2)
 			laptop := c.Nodes[0]
-			lockstep(t, ctx, laptop, 0, "node", "set", "b", "server=true")
+			lockstep(t, ctx, laptop, 0, "machine", "set", "b", "server=true")
 			waitRoles(t, ctx, laptop, map[string]string{"a": "learner", "b": "voter"})
 			lockstep(t, ctx, c.Nodes[tc.on], 0, strings.Fields(tc.command)...)
 			waitRoles(t, ctx, laptop, tc.want)
@@ -93,10 +93,10 @@ func TestServerHandsOverForMaintenance(t *testing.T) {
 	t.Parallel()
 	ctx := testContext(t, 3*time.Minute)
 	server := startCluster(t, ctx, 3).Nodes[0]
-	lockstep(t, ctx, server, 0, "node", "set", "a", "server=true")
+	lockstep(t, ctx, server, 0, "machine", "set", "a", "server=true")
 	waitRoles(t, ctx, server, map[string]string{"a": "voter", "b": "learner", "c": "learner"})
-	checkFails(t, ctx, server, 1, []string{"server=false"}, "node", "transfer-leadership")
-	lockstep(t, ctx, server, 0, "node", "set", "a", "server=false")
+	checkFails(t, ctx, server, 1, []string{"server=false"}, "machine", "transfer-leadership")
+	lockstep(t, ctx, server, 0, "machine", "set", "a", "server=false")
 	waitRoles(t, ctx, server, map[string]string{"a": "voter", "b": "voter", "c": "voter"})
-	lockstep(t, ctx, server, 0, "node", "transfer-leadership")
+	lockstep(t, ctx, server, 0, "machine", "transfer-leadership")
 }

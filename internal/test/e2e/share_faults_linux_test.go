@@ -208,7 +208,7 @@ func (s *faultyShare) checkCommittedOnce(name string) {
 	if len(all) != 1 || all[0].Node != "friend" {
 		s.t.Fatalf("%s should have one version, by the guest: %+v", name, all)
 	}
-	content := lockstep(s.t, s.ctx, s.owner, 0, "cat", fmt.Sprintf("%s:%s@%d", folderName, name, all[0].Revision)).Stdout
+	content := lockstep(s.t, s.ctx, s.owner, 0, "history", "cat", fmt.Sprintf("%s:%s@%d", folderName, name, all[0].Revision)).Stdout
 	if harness.Sum([]byte(content)) != s.saved[name] {
 		s.t.Errorf("history has the wrong content for %s", name)
 	}

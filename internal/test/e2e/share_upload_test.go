@@ -47,7 +47,7 @@ func TestGuestSavesThroughAMemberThatCrashes(t *testing.T) {
 		lockstep(t, ctx, guest, 0, "wait", "photos", "--timeout", "2m")
 	}
 	must(t, guest.Stop(ctx))
-	lockstep(t, ctx, carrier, 0, "gc")
+	lockstep(t, ctx, carrier, 0, "history", "gc")
 
 	must(t, keeper.Start(ctx))
 	for name, want := range saved {

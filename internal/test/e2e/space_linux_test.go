@@ -56,7 +56,7 @@ func TestSmallSystemDisk(t *testing.T) {
 	twoCopies := func() { lockstep(t, ctx, a, 0, "wait", folderName, "--copies", "2", "--timeout", "2m") }
 	waitSynced(t, ctx, c, a)
 	twoCopies()
-	lockstep(t, ctx, a, 0, "tag", "first", folderName)
+	lockstep(t, ctx, a, 0, "history", "tag", "first", folderName)
 	first := snapshot(t, a)
 
 	must(t, harness.Until(ctx, "the disk to be idle", func() error { return syscall.Unmount(a.Tree, 0) }))
@@ -105,7 +105,7 @@ func TestLeaveWithPacksInFolder(t *testing.T) {
 			if homeHasRoom {
 				must(t, os.Remove(fill))
 			}
-			out := lockstep(t, ctx, a, 0, "leave", "--yes", "--force").Stdout
+			out := lockstep(t, ctx, a, 0, "machine", "leave", "--yes", "--force").Stdout
 			if strings.Contains(out, "could not be archived") == homeHasRoom {
 				t.Errorf("leave printed %q", out)
 			}
@@ -119,7 +119,7 @@ func TestLeaveWithPacksInFolder(t *testing.T) {
 			}
 			lockstep(t, ctx, a, 0, "--home", archives[0], "up", "--detach")
 			defer lockstep(t, ctx, a, 0, "--home", archives[0], "stop")
-			if got := lockstep(t, ctx, a, 0, "--home", archives[0], "cat", folderName+":photo@1").Stdout; got != string(old) {
+			if got := lockstep(t, ctx, a, 0, "--home", archives[0], "history", "cat", folderName+":photo@1").Stdout; got != string(old) {
 				t.Error("the first version has changed")
 			}
 		})
@@ -142,7 +142,7 @@ func TestPacksRestoredWithFolder(t *testing.T) {
 	restore := saveDirs(t, ctx, a, a.Tree)
 	writeFile(t, a, "photo", randomBytes(2, 1<<20))
 	twoCopies()
-	lockstep(t, ctx, a, 0, "tag", "second", folderName)
+	lockstep(t, ctx, a, 0, "history", "tag", "second", folderName)
 	second := snapshot(t, a)
 	writeFile(t, a, "photo", randomBytes(3, 1<<20))
 	twoCopies()
@@ -190,7 +190,7 @@ func TestSyncAtTheReserve(t *testing.T) {
 	waitUnprotected(t, ctx, a, false)
 	must(t, b.Stop(ctx))
 	old := fmt.Sprintf("%s:replaced@%d", folderName, versions(t, ctx, a, "replaced")[1].Revision)
-	if lockstep(t, ctx, a, 0, "cat", old).Stdout != string(first) {
+	if lockstep(t, ctx, a, 0, "history", "cat", old).Stdout != string(first) {
 		t.Error("the replaced version has wrong content")
 	}
 }

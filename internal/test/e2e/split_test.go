@@ -59,7 +59,7 @@ func TestRecoverWhileAway(t *testing.T) {
 	writeFile(t, a, "thesis", []byte("final"))
 	lockstep(t, ctx, a, 0, "wait", "--timeout", "60s") // The second keeper may be the laptop.
 	must(t, harness.WaitTree(ctx, snapshot(t, a), b))
-	lockstep(t, ctx, a, 0, "tag", "submitted", folderName)
+	lockstep(t, ctx, a, 0, "history", "tag", "submitted", folderName)
 	must(t, laptop.Start(ctx))
 	waitNotice(t, ctx, laptop, "the cluster has split")
 	waitNotice(t, ctx, a, "the cluster has split")
@@ -71,7 +71,7 @@ func TestRecoverWhileAway(t *testing.T) {
 	if r := lockstep(t, ctx, laptop, 5, "status", "--check"); strings.Contains(r.Stdout, "in sync") {
 		t.Errorf("status on the laptop: %s", r.Stdout)
 	}
-	checkFails(t, ctx, laptop, 1, []string{"nothing was changed"}, "rejoin")
+	checkFails(t, ctx, laptop, 1, []string{"nothing was changed"}, "machine", "rejoin")
 	laptop.Heal()
 
 	checkFails(t, ctx, laptop, 2, []string{"has split", "--continue-with"}, "recover")
@@ -81,7 +81,7 @@ func TestRecoverWhileAway(t *testing.T) {
 	waitIdle(t, ctx, c)
 	for _, n := range c.Nodes {
 		checkContents(t, n, map[string]string{"thesis": "final", "trip": "notes", "edited": "away", "moved here": "moved"})
-		lockstep(t, ctx, n, 0, "cat", folderName+":thesis@submitted")
+		lockstep(t, ctx, n, 0, "history", "cat", folderName+":thesis@submitted")
 		if st := decode[api.Status](t, lockstep(t, ctx, n, 0, "status", "--json").Stdout); st.Cluster.Split != nil {
 			t.Errorf("%s still reports %v", n.Name, st.Cluster.Split)
 		}
@@ -117,11 +117,11 @@ func TestCarryOnWithoutThief(t *testing.T) {
 	for _, text := range []string{"one", "two"} {
 		writeFile(t, a, "f", []byte(text))
 		lockstep(t, ctx, a, 0, "wait", "--all", "--copies", "2")
-		lockstep(t, ctx, a, 0, "tag", text, folderName)
+		lockstep(t, ctx, a, 0, "history", "tag", text, folderName)
 	}
 	token := decode[api.Invite](t, lockstep(t, ctx, thief, 0, "invite", "--json").Stdout).Token
 	for _, n := range []*harness.Node{a, b} {
-		lockstep(t, ctx, thief, 0, "node", "rm", n.Name, "--force")
+		lockstep(t, ctx, thief, 0, "machine", "rm", n.Name, "--force")
 		waitNotice(t, ctx, n, `removed from the cluster by "c"`)
 	}
 	writeFile(t, thief, "f", []byte("encrypted"))
@@ -139,23 +139,23 @@ func TestCarryOnWithoutThief(t *testing.T) {
 	// In b's state, a has been removed as well.
 	writeFile(t, a, "g", []byte("written while removed"))
 	lockstep(t, ctx, b, 0, "recover", "--i-know-the-others-are-gone", "--remove-others")
-	lockstep(t, ctx, a, 0, "join", decode[api.Invite](t, lockstep(t, ctx, b, 0, "invite", "--json").Stdout).Token)
+	lockstep(t, ctx, a, 0, "machine", "join", decode[api.Invite](t, lockstep(t, ctx, b, 0, "invite", "--json").Stdout).Token)
 	lockstep(t, ctx, a, 0, "wait", "--all", "--copies", "2", "--timeout", "60s")
 	for _, n := range []*harness.Node{a, b} {
 		checkContents(t, n, map[string]string{"f": "two", "g": "written while removed"})
-		if got := lockstep(t, ctx, n, 0, "cat", folderName+":f@one").Stdout; got != "one" {
+		if got := lockstep(t, ctx, n, 0, "history", "cat", folderName+":f@one").Stdout; got != "one" {
 			t.Errorf("the first version on %s is %q", n.Name, got)
 		}
 	}
 
-	lockstep(t, ctx, thief, 1, "rejoin")
+	lockstep(t, ctx, thief, 1, "machine", "rejoin")
 	intruder, err := c.NewNode("intruder")
 	must(t, err)
 	must(t, thief.Stop(ctx))
 	if err := intruder.Init(ctx, "join", token); err == nil {
 		t.Error("the thief's invite still works")
 	}
-	if nodes := decode[[]api.ClusterMember](t, lockstep(t, ctx, b, 0, "node", "ls", "--json").Stdout); len(nodes) != 2 {
+	if nodes := decode[[]api.ClusterMember](t, lockstep(t, ctx, b, 0, "machine", "ls", "--json").Stdout); len(nodes) != 2 {
 		t.Errorf("members: %+v", nodes)
 	}
 }
@@ -171,8 +171,8 @@ func TestReturnAfterRemovingOthers(t *testing.T) {
 	writeFile(t, b, "f", []byte("one"))
 	lockstep(t, ctx, b, 0, "wait")
 	waitNotice(t, ctx, a, "the cluster has split")
-	checkFails(t, ctx, a, 1, []string{"have removed this one"}, "rejoin")
-	lockstep(t, ctx, b, 0, "join", decode[api.Invite](t, lockstep(t, ctx, a, 0, "invite", "--json").Stdout).Token)
+	checkFails(t, ctx, a, 1, []string{"have removed this one"}, "machine", "rejoin")
+	lockstep(t, ctx, b, 0, "machine", "join", decode[api.Invite](t, lockstep(t, ctx, a, 0, "invite", "--json").Stdout).Token)
 	lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
 	checkContents(t, a, map[string]string{"f": "one"})
 }

@@ -58,7 +58,7 @@ func checkHistory(t *testing.T, ctx context.Context, n *harness.Node, db string)
 			continue
 		}
 		private := filepath.Join(t.TempDir(), "copy")
-		data := lockstep(t, ctx, n, 0, "cat", fmt.Sprintf("%s:%s@%d", folderName, v.Path, v.Revision)).Stdout
+		data := lockstep(t, ctx, n, 0, "history", "cat", fmt.Sprintf("%s:%s@%d", folderName, v.Path, v.Revision)).Stdout
 		must(t, os.WriteFile(private, []byte(data), 0o600))
 		if sqlitetest.Run(t, private, "pragma integrity_check", ".tables") != "ok\n" { // It is empty before its first commit.
 			transfers = append(transfers, sqlitetest.Transfers(t, private))
@@ -104,7 +104,7 @@ func TestSQLiteLog(t *testing.T) {
 	sqlitetest.Open(t, treePath(b, "x.db"), sqlitetest.Transfer).Kill()
 	must(t, b.Start(ctx))
 	waitTransfers(t, ctx, a, "x.db", 2)
-	lockstep(t, ctx, b, 0, "verify")
+	lockstep(t, ctx, b, 0, "history", "verify")
 
 	t.Log("a remote edit, move and deletion of a database that has a log")
 	sqlitetest.Open(t, treePath(a, "x.db"), sqlitetest.Transfer).Kill()
@@ -360,7 +360,7 @@ func TestSQLiteTransactions(t *testing.T) {
 
 	t.Log("another program has the database open")
 	conn := sqlitetest.Open(t, treePath(a, "x.db"), "select n from transfers")
-	checkFails(t, ctx, a, 4, []string{"in use"}, "commit", ".", "--timeout", "2s", "-m", "early", "--", "true")
+	checkFails(t, ctx, a, 4, []string{"in use"}, "history", "commit", ".", "--timeout", "2s", "-m", "early", "--", "true")
 	conn.Close()
 	finish := beginTransaction(t, ctx, a, ".", transfer, "false")
 	conn = sqlitetest.Open(t, treePath(a, "x.db"), "select n from transfers")

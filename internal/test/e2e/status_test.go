@@ -69,7 +69,7 @@ func TestQuorumLossAndReturn(t *testing.T) {
 	if !strings.Contains(r.Stderr, "too few machines are online") || !strings.Contains(r.Stdout, "(last seen ") || strings.Contains(r.Stdout, "since startup") {
 		t.Errorf("check: %s%s", r.Stdout, r.Stderr)
 	}
-	for command, code := range map[string]int{"status": 0, "node ls": 0, "doctor": 5} {
+	for command, code := range map[string]int{"status": 0, "machine ls": 0, "doctor": 5} {
 		out := strings.Join(strings.Fields(lockstep(t, ctx, a, code, strings.Fields(command)...).Stdout), " ")
 		if !strings.Contains(out, `switch on or reconnect "b" or "c"`) || !strings.Contains(out, "is unreachable") {
 			t.Errorf("%s does not say which machine to switch on: %s", command, out)
@@ -149,7 +149,7 @@ func waitSummary(t *testing.T, ctx context.Context, n *harness.Node, want string
 // eventsSince returns n's buffered events after the given cursor.
 func eventsSince(t *testing.T, ctx context.Context, n *harness.Node, since string) (out []api.Event) {
 	t.Helper()
-	for line := range strings.Lines(lockstep(t, ctx, n, 0, "events", "--since", since, "--no-follow").Stdout) {
+	for line := range strings.Lines(lockstep(t, ctx, n, 0, "service", "events", "--since", since, "--no-follow").Stdout) {
 		var e api.Event
 		must(t, json.Unmarshal([]byte(line), &e))
 		out = append(out, e)
@@ -217,8 +217,8 @@ func TestRoutesAreReported(t *testing.T) {
 	must(t, c.PartitionBetween(b, c.Nodes[2], harness.Reset))
 	const table = `\na .* direct, [\d.]+ms\b.*\nb .*\nc .* relayed via a, [\d.]+ms\b.*\n`
 	waitOutput(t, ctx, b, 0, table, "status", "--check")
-	waitOutput(t, ctx, b, 0, table, "node", "ls")
-	waitOutput(t, ctx, b, 0, `"route":"relayed","via":"a","rtt_s":`, "node", "ls", "--json")
+	waitOutput(t, ctx, b, 0, table, "machine", "ls")
+	waitOutput(t, ctx, b, 0, `"route":"relayed","via":"a","rtt_s":`, "machine", "ls", "--json")
 	waitOutput(t, ctx, b, 0, `ok +reachability c: the connection is relayed via a`, "doctor")
 
 	writeFile(t, b, "x", []byte("1"))

@@ -110,7 +110,7 @@ func TestThinWithReflinks(t *testing.T) {
 
 	for _, n := range c.Nodes {
 		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
-		lockstep(t, ctx, n, 0, "gc")
+		lockstep(t, ctx, n, 0, "history", "gc")
 	}
 	thin := diskUsage(t, a) - before
 	t.Logf("%d bytes of files take %d, thin %d", 15<<20, full, thin)
@@ -142,7 +142,7 @@ func TestThinWithReflinks(t *testing.T) {
 				t.Fatalf("%s has %d versions on %s, want %d", name, len(log), n.Name, len(v))
 			}
 			for i, x := range log { // newest first
-				got := lockstep(t, ctx, n, 0, "cat", fmt.Sprintf("%s:%s@%d", folderName, name, x.Revision)).Stdout
+				got := lockstep(t, ctx, n, 0, "history", "cat", fmt.Sprintf("%s:%s@%d", folderName, name, x.Revision)).Stdout
 				if got != string(v[len(v)-1-i]) {
 					t.Errorf("%s@%d has wrong content on %s", name, x.Revision, n.Name)
 				}
@@ -152,14 +152,14 @@ func TestThinWithReflinks(t *testing.T) {
 	for i, n := range []*harness.Node{a, b, a, b} {
 		edit(n, "image", true)
 		edit(n, "photo", i%2 == 0)
-		lockstep(t, ctx, n, 0, "gc")
+		lockstep(t, ctx, n, 0, "history", "gc")
 	}
 	check(a)
 	check(b)
 	for _, n := range c.Nodes {
 		waitDisplacedPacked(t, ctx, n) // Displaced files use space for a few more seconds.
-		lockstep(t, ctx, n, 0, "gc")
-		r := lockstep(t, ctx, n, 0, "verify", "--json")
+		lockstep(t, ctx, n, 0, "history", "gc")
+		r := lockstep(t, ctx, n, 0, "history", "verify", "--json")
 		if v := decode[api.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 0 {
 			t.Errorf("verify on %s: %+v", n.Name, v)
 		}
@@ -179,7 +179,7 @@ func TestThinWithReflinks(t *testing.T) {
 				if x.Node != n.Name {
 					continue
 				}
-				if got := lockstep(t, ctx, n, 0, "cat", fmt.Sprintf("%s:%s@%d", folderName, name, x.Revision)).Stdout; got != string(v[len(v)-1-j]) {
+				if got := lockstep(t, ctx, n, 0, "history", "cat", fmt.Sprintf("%s:%s@%d", folderName, name, x.Revision)).Stdout; got != string(v[len(v)-1-j]) {
 					t.Errorf("%s@%d has wrong content on %s with its peer offline", name, x.Revision, n.Name)
 				}
 			}
@@ -216,7 +216,7 @@ func TestThinCorruptClone(t *testing.T) {
 	random.Read(first)
 	writeFile(t, a, "file", first)
 	lockstep(t, ctx, a, 0, "wait", "--all")
-	lockstep(t, ctx, a, 0, "gc")
+	lockstep(t, ctx, a, 0, "history", "gc")
 	names, err := os.ReadDir(filepath.Join(a.Home, "clones"))
 	must(t, err)
 	if len(names) != 1 {
@@ -226,11 +226,11 @@ func TestThinCorruptClone(t *testing.T) {
 	must(t, err)
 	_, err = clone.WriteAt([]byte("damaged"), 1<<20)
 	must(t, errors.Join(err, clone.Close()))
-	r := lockstep(t, ctx, a, 0, "verify", "--repair", "--json")
+	r := lockstep(t, ctx, a, 0, "history", "verify", "--repair", "--json")
 	if v := decode[api.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 1 || v.Unrepaired != 0 {
 		t.Errorf("verify --repair printed %s, want one repaired problem", r.Stdout)
 	}
-	r = lockstep(t, ctx, a, 0, "verify", "--json")
+	r = lockstep(t, ctx, a, 0, "history", "verify", "--json")
 	if v := decode[api.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 0 {
 		t.Errorf("verify found problems after the repair: %s", r.Stdout)
 	}
@@ -239,12 +239,12 @@ func TestThinCorruptClone(t *testing.T) {
 	writeAt(t, a, "file", 1<<20, second[1<<20:][:500])
 	lockstep(t, ctx, a, 0, "wait", "--all")
 	must(t, c.Nodes[1].Stop(ctx)) // Without a keeper, gc must retain the old version.
-	lockstep(t, ctx, a, 0, "gc")
+	lockstep(t, ctx, a, 0, "history", "gc")
 
 	checkBackupIsComplete(t, ctx, a)
 	for i, want := range [][]byte{second, first} {
 		x := versions(t, ctx, a, "file")[i]
-		if got := lockstep(t, ctx, a, 0, "cat", fmt.Sprintf("%s:file@%d", folderName, x.Revision)).Stdout; got != string(want) {
+		if got := lockstep(t, ctx, a, 0, "history", "cat", fmt.Sprintf("%s:file@%d", folderName, x.Revision)).Stdout; got != string(want) {
 			t.Errorf("revision %d has wrong content", x.Revision)
 		}
 	}
@@ -266,7 +266,7 @@ func TestThinKillDuringGC(t *testing.T) {
 	random.Read(now)
 	writeFile(t, n, "file", now)
 	lockstep(t, ctx, n, 0, "wait")
-	lockstep(t, ctx, n, 0, "gc")
+	lockstep(t, ctx, n, 0, "history", "gc")
 	all := [][]byte{now}
 	for _, point := range []string{
 		"chunks.clone.made", "chunks.clone.packed", "chunks.clone.forgotten",
@@ -279,7 +279,7 @@ func TestThinKillDuringGC(t *testing.T) {
 		lockstep(t, ctx, n, 0, "wait")
 		must(t, n.Kill())
 		must(t, n.Start(ctx, failpoint.Env+"="+point+"=kill"))
-		_, _ = n.Run(ctx, "gc") // The daemon dies before it replies.
+		_, _ = n.Run(ctx, "history", "gc") // The daemon dies before it replies.
 		must(t, harness.Until(ctx, "the daemon to be killed at "+point, func() error {
 			if n.Running() {
 				return errors.New("still running")
@@ -293,13 +293,13 @@ func TestThinKillDuringGC(t *testing.T) {
 			t.Fatalf("%d versions, want %d", len(log), len(all))
 		}
 		for i, v := range log { // newest first
-			if got := lockstep(t, ctx, n, 0, "cat", fmt.Sprintf("%s:file@%d", folderName, v.Revision)).Stdout; got != string(all[len(all)-1-i]) {
+			if got := lockstep(t, ctx, n, 0, "history", "cat", fmt.Sprintf("%s:file@%d", folderName, v.Revision)).Stdout; got != string(all[len(all)-1-i]) {
 				t.Errorf("after a kill at %s: revision %d has wrong content", point, v.Revision)
 			}
 		}
 	}
-	lockstep(t, ctx, n, 0, "gc")
-	res := decode[api.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout)
+	lockstep(t, ctx, n, 0, "history", "gc")
+	res := decode[api.GCResult](t, lockstep(t, ctx, n, 0, "history", "gc", "--json").Stdout)
 	if res.Needed+res.Kept > size {
 		t.Errorf("packs still hold %d bytes", res.Needed+res.Kept)
 	}
@@ -356,7 +356,7 @@ func TestThinLarge(t *testing.T) {
 				}
 				return err
 			}))
-			lockstep(t, ctx, n, 0, "gc")
+			lockstep(t, ctx, n, 0, "history", "gc")
 			used := diskUsage(t, n) - before[i]
 			t.Logf("%s: %.3f times the data", n.Name, float64(used)/float64(data))
 			if used > data+data/10 {

@@ -34,7 +34,7 @@ func TestThinEvictsOldVersions(t *testing.T) {
 	checkHistory := func(n *harness.Node, when string) {
 		t.Helper()
 		for i, v := range versions(t, ctx, n, "file") {
-			if got := lockstep(t, ctx, n, 0, "cat", fmt.Sprintf("%s:file@%d", folderName, v.Revision)).Stdout; got != all[count-1-i] {
+			if got := lockstep(t, ctx, n, 0, "history", "cat", fmt.Sprintf("%s:file@%d", folderName, v.Revision)).Stdout; got != all[count-1-i] {
 				t.Errorf("%s: revision %d has wrong content on %s", when, v.Revision, n.Name)
 			}
 		}
@@ -54,7 +54,7 @@ func TestThinEvictsOldVersions(t *testing.T) {
 			return nil
 		}))
 		checkHistory(n, "thin")
-		r := lockstep(t, ctx, n, 0, "verify", "--json")
+		r := lockstep(t, ctx, n, 0, "history", "verify", "--json")
 		if v := decode[api.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 0 {
 			t.Errorf("verify on %s: %+v", n.Name, v)
 		}
@@ -66,7 +66,7 @@ func TestThinEvictsOldVersions(t *testing.T) {
 	must(t, b.Stop(ctx))
 	must(t, k.Stop(ctx))
 	first := versions(t, ctx, a, "file")[count-1].Revision
-	r := lockstep(t, ctx, a, 1, "cat", fmt.Sprintf("%s:file@%d", folderName, first))
+	r := lockstep(t, ctx, a, 1, "history", "cat", fmt.Sprintf("%s:file@%d", folderName, first))
 	if !strings.Contains(r.Stderr, "start c ") {
 		t.Errorf("cat does not name the offline keeper: %s", r.Stderr)
 	}
@@ -84,9 +84,9 @@ func TestThinEvictsOldVersions(t *testing.T) {
 	if got := dryRunRemove(t, ctx, a, k.Name); len(got.HistoryAtRisk) != 1 {
 		t.Errorf("dry run for the full node = %+v, want old versions at risk", got)
 	}
-	lockstep(t, ctx, a, 1, "node", "rm", k.Name) // Thin nodes do not take over.
+	lockstep(t, ctx, a, 1, "machine", "rm", k.Name) // Thin nodes do not take over.
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=auto")
-	lockstep(t, ctx, a, 0, "node", "rm", k.Name)
+	lockstep(t, ctx, a, 0, "machine", "rm", k.Name)
 	must(t, k.Kill())
 	if got := liveBytes(a); got < (count-1)*size {
 		t.Errorf("a stores only %d bytes after the full node was removed", got)
@@ -118,7 +118,7 @@ func TestThinEvictsCurrentVersions(t *testing.T) {
 	writeFile(t, a, "file", second)
 	waitSynced(t, ctx, c, a)
 	old := versions(t, ctx, a, "file")[1].Revision
-	if got := lockstep(t, ctx, a, 0, "cat", fmt.Sprintf("%s:file@%d", folderName, old)).Stdout; got != string(first) {
+	if got := lockstep(t, ctx, a, 0, "history", "cat", fmt.Sprintf("%s:file@%d", folderName, old)).Stdout; got != string(first) {
 		t.Error("the overwritten version has wrong content")
 	}
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=full")
@@ -150,7 +150,7 @@ func testThinSmallFiles(t *testing.T, ctx context.Context, n *harness.Node, size
 		lockstep(t, ctx, n, 0, "wait", folderName, "--all")
 		if round == 0 {
 			first = snapshot(t, n)
-			lockstep(t, ctx, n, 0, "tag", "first", folderName)
+			lockstep(t, ctx, n, 0, "history", "tag", "first", folderName)
 		}
 		must(t, harness.Until(ctx, "current versions to be evicted from the packs", func() error {
 			if got := runGC(t, ctx, n).Needed; got > int64(round*len(all)+len(all)/20) {

@@ -22,7 +22,7 @@ import (
 )
 
 func commitArgs(path, message, script string) []string {
-	return []string{"commit", path, "--json", "-m", message, "--", "sh", "-ec", script}
+	return []string{"history", "commit", path, "--json", "-m", message, "--", "sh", "-ec", script}
 }
 
 // beginTransaction returns once the script first has run in a transaction. finish lets it run the script
@@ -86,7 +86,7 @@ func TestTransactionCommits(t *testing.T) {
 	waitText(t, ctx, treePath(b, "another"), "a")
 	waitText(t, ctx, treePath(a, "p/z"), "old")
 	waitText(t, ctx, treePath(b, "p/x"), "old")
-	checkFails(t, ctx, a, 4, []string{"not run"}, "commit", "p/e", "--timeout", "2s", "-m", "overlap", "--", "true")
+	checkFails(t, ctx, a, 4, []string{"not run"}, "history", "commit", "p/e", "--timeout", "2s", "-m", "overlap", "--", "true")
 	lockstep(t, ctx, a, 0, "status", "--check")
 	before, err := a.Folder(ctx, folderName)
 	if must(t, err); before.InSync || !strings.Contains(before.Summary, "transaction") {
@@ -134,13 +134,13 @@ func TestTransactionCommandFails(t *testing.T) {
 	}
 
 	must(t, a.Kill())
-	lockstep(t, ctx, b, 4, "commit", "p", "--timeout", "2s", "-m", "no quorum", "--", "rm", "p/x")
+	lockstep(t, ctx, b, 4, "history", "commit", "p", "--timeout", "2s", "-m", "no quorum", "--", "rm", "p/x")
 	waitText(t, ctx, treePath(b, "p/x"), "old")
 }
 
 func TestTransactionInterrupted(t *testing.T) {
 	ctx, _, a, _ := transactionCluster(t)
-	checkFails(t, ctx, a, 2, []string{"give a message"}, "commit", "p", "--", "true")
+	checkFails(t, ctx, a, 2, []string{"give a message"}, "history", "commit", "p", "--", "true")
 	// A terminal interrupts both processes.
 	lockstep(t, ctx, a, 1, commitArgs("p", "interrupted", "echo new >p/x; trap 'sleep 0.1; echo clean >outside' INT; kill -INT $PPID $$")...)
 	waitText(t, ctx, treePath(a, "outside"), "clean")
@@ -279,7 +279,7 @@ func TestTransactionAwaitsOpenFile(t *testing.T) {
 	must(t, err)
 	defer f.Close()
 	// Where writers cannot be detected, the file is committed first and the command runs.
-	r, err := a.Run(ctx, "commit", "p", "--timeout", "2s", "-m", "open", "--", "false")
+	r, err := a.Run(ctx, "history", "commit", "p", "--timeout", "2s", "-m", "open", "--", "false")
 	must(t, err)
 	if _, err := os.Stat(f.Name()); err != nil {
 		t.Fatalf("%v: %s", err, r.Stderr)
@@ -303,7 +303,7 @@ func TestTransactionLeavesProcess(t *testing.T) {
 	ctx, _, a, _ := transactionCluster(t)
 	gate := t.TempDir()
 	script := fmt.Sprintf("exec >/dev/null 2>&1; while [ -e '%s' ]; do sleep 0.1; done & false", gate)
-	if r := lockstep(t, ctx, a, 1, "commit", ".", "--timeout", "5s", "-m", "fails", "--", "sh", "-c", script); !strings.Contains(r.Stderr, "do not edit") {
+	if r := lockstep(t, ctx, a, 1, "history", "commit", ".", "--timeout", "5s", "-m", "fails", "--", "sh", "-c", script); !strings.Contains(r.Stderr, "do not edit") {
 		t.Fatalf("there is no warning: %s", r.Stderr)
 	}
 	must(t, a.Kill())
@@ -367,7 +367,7 @@ func TestTransactionBank(t *testing.T) {
 	moved, committed := 0, map[any]bool{}
 	for i := len(log) - 1; i >= 0; i-- {
 		balance := func(account string) int {
-			return decode[int](t, lockstep(t, ctx, a, 0, "cat", fmt.Sprintf("%s:bank/%s@%d", folderName, account, log[i].Revision)).Stdout)
+			return decode[int](t, lockstep(t, ctx, a, 0, "history", "cat", fmt.Sprintf("%s:bank/%s@%d", folderName, account, log[i].Revision)).Stdout)
 		}
 		moved += decode[int](t, log[i].Message)
 		if x, y := balance("x"), balance("y"); x+y != total || y != moved || committed[log[i].Message] {

@@ -63,7 +63,7 @@ func TestGoingBackReopensConflict(t *testing.T) {
 		{[]string{"rollback", dirAt(before)}, []string{"rollback", dirAt(conflicted)}},
 		{[]string{"rollback", dirAt(before)}, []string{"undo", folderName}},
 		{[]string{"conflicts", "resolve", folderName + "#1", "--keep", "other"}, []string{"undo", folderName}},
-		{[]string{"conflicts", "resolve", folderName + "#1", "--keep", "current"}, []string{"undelete", folderName + ":" + copyPath}},
+		{[]string{"conflicts", "resolve", folderName + "#1", "--keep", "current"}, []string{"undo", "--deleted", folderName + ":" + copyPath}},
 	} {
 		lockstep(t, ctx, a, 0, tt.closes...)
 		if open := conflicts(t, ctx, a); len(open) != 0 {

@@ -38,7 +38,7 @@ func TestUpgradeToLaterRelease(t *testing.T) {
 			t.Errorf("status on %s does not say what the upgrade waits for:\n%s", n.Name, r.Stdout)
 		}
 	}
-	if r := lockstep(t, ctx, b, 1, "upgrade", "finish", "--yes"); !containsWords(r.Stderr, `new version on "a" first`) {
+	if r := lockstep(t, ctx, b, 1, "machine", "upgrade", "finish", "--yes"); !containsWords(r.Stderr, `new version on "a" first`) {
 		t.Errorf("finishing without the only voter: %s", r.Stderr)
 	}
 
@@ -46,10 +46,10 @@ func TestUpgradeToLaterRelease(t *testing.T) {
 	must(t, a.Start(ctx, laterRelease))
 	must(t, b.Start(ctx)) // It goes back.
 	waitIdle(t, ctx, c)
-	if r := lockstep(t, ctx, a, 2, "upgrade", "finish"); !containsWords(r.Stderr, "would stop syncing") {
+	if r := lockstep(t, ctx, a, 2, "machine", "upgrade", "finish"); !containsWords(r.Stderr, "would stop syncing") {
 		t.Errorf("finishing without confirmation: %s", r.Stderr)
 	}
-	lockstep(t, ctx, a, 0, "upgrade", "finish", "--yes")
+	lockstep(t, ctx, a, 0, "machine", "upgrade", "finish", "--yes")
 	writeFile(t, a, "from-a", []byte("a"))
 	writeFile(t, b, "from-b", []byte("b"))
 	checkUpgradeAdvice(t, ctx, b, "upgrade Lockstep on this machine")
@@ -59,7 +59,7 @@ func TestUpgradeToLaterRelease(t *testing.T) {
 	}
 
 	token := decode[api.Invite](t, lockstep(t, ctx, a, 0, "invite", "--json").Stdout).Token
-	join := exec.CommandContext(ctx, binary, "--home", t.TempDir(), "join", token, "--listen", "127.0.0.1:0")
+	join := exec.CommandContext(ctx, binary, "--home", t.TempDir(), "machine", "join", token, "--listen", "127.0.0.1:0")
 	if out, err := join.CombinedOutput(); err == nil || !containsWords(string(out), "upgrade Lockstep on this machine") {
 		t.Errorf("join: got %v and %q, want advice to upgrade the new machine", err, out)
 	}

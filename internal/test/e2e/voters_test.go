@@ -43,17 +43,17 @@ func TestNodeSet(t *testing.T) {
 	ctx := testContext(t, 2*time.Minute)
 	c := startCluster(t, ctx, 2)
 	laptop, server := c.Nodes[0], c.Nodes[1]
-	lockstep(t, ctx, laptop, 0, "node", "set", "b", "vote=always")
+	lockstep(t, ctx, laptop, 0, "machine", "set", "b", "vote=always")
 	for _, n := range c.Nodes {
 		waitRoles(t, ctx, n, map[string]string{"a": "learner", "b": "voter"})
 	}
 	must(t, laptop.Kill())
-	lockstep(t, ctx, server, 0, "node", "set", "b", "vote=auto")
+	lockstep(t, ctx, server, 0, "machine", "set", "b", "vote=auto")
 	must(t, server.Stop(ctx))
 
 	must(t, laptop.Start(ctx))
-	lockstep(t, ctx, laptop, 0, "node", "set", "b", "address=127.0.0.1:1")
-	checkFails(t, ctx, laptop, 4, []string{"nothing was changed"}, "node", "set", "a", "vote=always")
+	lockstep(t, ctx, laptop, 0, "machine", "set", "b", "address=127.0.0.1:1")
+	checkFails(t, ctx, laptop, 4, []string{"nothing was changed"}, "machine", "set", "a", "vote=always")
 	must(t, laptop.Kill())
 	must(t, laptop.Start(ctx))
 
@@ -61,7 +61,7 @@ func TestNodeSet(t *testing.T) {
 	must(t, server.Start(ctx))
 	writeFile(t, laptop, "x", []byte("1"))
 	waitSynced(t, ctx, c, laptop)
-	got := strings.Split(lockstep(t, ctx, laptop, 0, "node", "set", "b").Stdout, "\n")
+	got := strings.Split(lockstep(t, ctx, laptop, 0, "machine", "set", "b").Stdout, "\n")
 	if want := []string{"vote=auto", "server=false", "address=127.0.0.1:1", "b is a voter", ""}; !slices.Equal(got, want) {
 		t.Errorf("node set printed %q, want %q", got, want)
 	}
@@ -81,6 +81,6 @@ func TestLastVoteGoesToBestUptime(t *testing.T) {
 	must(t, b.Start(ctx))
 	writeFile(t, b, "x", []byte("1"))
 	waitSynced(t, ctx, c, b)
-	lockstep(t, ctx, a, 0, "node", "rm", "c")
+	lockstep(t, ctx, a, 0, "machine", "rm", "c")
 	waitRoles(t, ctx, a, map[string]string{"a": "learner", "b": "voter"})
 }

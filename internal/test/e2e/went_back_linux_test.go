@@ -45,7 +45,7 @@ func newTimeTravel(t *testing.T, laptops int) *timeTravel {
 	var err error
 	h.server, err = h.Add(ctx, "nas")
 	must(t, err)
-	h.run(h.server, "node", "set", "nas", "server=true")
+	h.run(h.server, "machine", "set", "nas", "server=true")
 	h.run(h.server, "config", "set", "webdav_listen", freeAddress(t))
 	h.restart(h.server)
 	addFolder(t, ctx, h.server)
@@ -213,7 +213,7 @@ func TestRestoredServerGivesWay(t *testing.T) {
 			h.run(witness, "share", "rm", folderName, "stolen")
 			h.save(witness, "notes", "morning")
 			h.save(witness, "notes", "evening")
-			h.run(witness, "tag", "submitted", folderName)
+			h.run(witness, "history", "tag", "submitted", folderName)
 			h.stop(witness)
 
 			restore()
@@ -240,7 +240,7 @@ func TestRestoredServerGivesWay(t *testing.T) {
 			h.checkHealed()
 			h.checkRefused(stolen)
 			h.upload(visitor, "visitor.jpg", "visitor")
-			if got := h.run(h.server, "cat", folderName+":notes@submitted"); got != "evening" {
+			if got := h.run(h.server, "history", "cat", folderName+":notes@submitted"); got != "evening" {
 				t.Errorf("the tag shows %q", got)
 			}
 			if got := versions(t, h.ctx, h.server, "night.jpg")[0].Node; got != "phone" {
@@ -264,7 +264,7 @@ func TestWitnessOutlastsAFollowerOfTheServer(t *testing.T) {
 		h.save(witness, "notes", fmt.Sprint("draft ", i))
 	}
 	h.save(witness, "notes", "today")
-	h.run(witness, "tag", "submitted", folderName)
+	h.run(witness, "history", "tag", "submitted", folderName)
 	h.stop(witness)
 	restore()
 	h.start(h.server, follower)
@@ -282,7 +282,7 @@ func TestWitnessOutlastsAFollowerOfTheServer(t *testing.T) {
 	must(t, os.Remove(scratch))
 
 	h.checkHealed()
-	if got := h.run(h.server, "cat", folderName+":notes@submitted"); got != "today" {
+	if got := h.run(h.server, "history", "cat", folderName+":notes@submitted"); got != "today" {
 		t.Errorf("the tag shows %q", got)
 	}
 }
@@ -329,7 +329,7 @@ func TestRestoredServerHasForgottenItsWitness(t *testing.T) {
 func TestRestoredServerGivesWayToItsBackup(t *testing.T) {
 	h := newTimeTravel(t, 1)
 	laptop := h.Nodes[1]
-	h.run(h.server, "remote", "add", "usb", t.TempDir())
+	h.run(h.server, "backup", "add", "usb", t.TempDir())
 	awaitBackup := func() {
 		t.Helper()
 		h.restart(h.server) // Otherwise the backup waits for minutes.
@@ -350,7 +350,7 @@ func TestRestoredServerGivesWayToItsBackup(t *testing.T) {
 	h.start(laptop)
 	h.checkHealed()
 	awaitBackup()
-	h.run(h.server, "verify")
+	h.run(h.server, "history", "verify")
 }
 
 // The backup has only what the server committed after it went back, and must go on from there.
@@ -363,7 +363,7 @@ func TestBackupOfAnAbandonedBranchGoesOn(t *testing.T) {
 	restore()
 	h.start(h.server)
 	h.upload(h.phone, "night.jpg", "night")
-	h.run(h.server, "remote", "add", "usb", t.TempDir())
+	h.run(h.server, "backup", "add", "usb", t.TempDir())
 	isCurrent := func(st api.Status) bool { return len(st.Backups) == 1 && st.Backups[0].State == api.BackupCurrent }
 	untilStatus(t, h.ctx, h.server, "a current backup", isCurrent)
 	h.start(laptop)
@@ -412,7 +412,7 @@ func TestContradictingHistoriesAreNeverInSync(t *testing.T) {
 	first, second := h.Nodes[0], h.Nodes[1]
 	h.server = first
 	restore := h.snapshot()
-	h.run(first, "node", "set", second.Name, "server=true")
+	h.run(first, "machine", "set", second.Name, "server=true")
 	waitRoles(t, ctx, second, map[string]string{"a": "learner", "b": "voter"})
 	h.save(second, "on b", "b")
 	h.stop(second)
@@ -432,7 +432,7 @@ func TestContradictingHistoriesAreNeverInSync(t *testing.T) {
 			t.Errorf("wait --all on %s: %v, %s", n.Name, err, r.Stdout)
 		}
 	}
-	h.run(first, "rejoin", "--yes")
+	h.run(first, "machine", "rejoin", "--yes")
 	h.awaitFiles(h.Nodes...)
 }
 
@@ -447,10 +447,10 @@ func TestRejoinKeepsRevocations(t *testing.T) {
 	h.run(laptop, "recover", "--i-know-the-others-are-gone")
 	h.run(laptop, "share", "rm", folderName, "stolen")
 	h.run(laptop, "share", "set", folderName, "lowered", "--read-only")
-	h.run(laptop, "node", "rm", thief.Name, "--force", "--yes")
+	h.run(laptop, "machine", "rm", thief.Name, "--force", "--yes")
 	h.start(h.server)
 	waitNotice(t, h.ctx, laptop, "the cluster has split")
-	h.run(laptop, "rejoin", "--yes")
+	h.run(laptop, "machine", "rejoin", "--yes")
 	h.save(laptop, "later", "later")
 
 	h.checkRefused(stolen)
@@ -472,10 +472,10 @@ func TestJoinKeepsRemovals(t *testing.T) {
 	h.stop(thief, h.server)
 	untilStatus(t, h.ctx, laptop, "the loss of the quorum", func(st api.Status) bool { return !st.Cluster.HasQuorum })
 	h.run(laptop, "recover", "--i-know-the-others-are-gone")
-	h.run(laptop, "node", "rm", thief.Name, "--force", "--yes")
-	h.run(laptop, "node", "rm", h.server.Name, "--force", "--yes")
+	h.run(laptop, "machine", "rm", thief.Name, "--force", "--yes")
+	h.run(laptop, "machine", "rm", h.server.Name, "--force", "--yes")
 	h.start(h.server)
-	h.run(laptop, "join", strings.TrimSpace(h.run(h.server, "invite")))
+	h.run(laptop, "machine", "join", strings.TrimSpace(h.run(h.server, "invite")))
 
 	if got := waitAlert(t, h.ctx, laptop, reason.AccessNarrowed.Code()).Nodes; !slices.Equal(got, []string{thief.Name}) {
 		t.Errorf("the alert names %v", got)
@@ -489,7 +489,7 @@ func TestWitnessDoesNotFollowARemovedMachine(t *testing.T) {
 	witness, thief := h.Nodes[1], h.Nodes[2]
 	h.stop(thief)
 	restore := h.snapshot()
-	h.run(witness, "node", "rm", thief.Name, "--force", "--yes")
+	h.run(witness, "machine", "rm", thief.Name, "--force", "--yes")
 	h.save(witness, "notes", "today")
 	h.stop(witness)
 	restore()
@@ -501,8 +501,8 @@ func TestWitnessDoesNotFollowARemovedMachine(t *testing.T) {
 	h.start(thief)
 	waitNotice(t, h.ctx, thief, "rejoined the others")
 	h.run(thief, "wait")
-	h.run(thief, "node", "set", thief.Name, "server=true")
-	h.run(thief, "node", "set", h.server.Name, "server=false")
+	h.run(thief, "machine", "set", thief.Name, "server=true")
+	h.run(thief, "machine", "set", h.server.Name, "server=false")
 	waitRoles(t, h.ctx, h.server, map[string]string{"nas": "learner", witness.Name: "learner", thief.Name: "voter"})
 
 	h.start(witness)
@@ -511,7 +511,7 @@ func TestWitnessDoesNotFollowARemovedMachine(t *testing.T) {
 			return st.Cluster.Split.Is(reason.HistoriesDiffer)
 		})
 	}
-	h.run(h.server, "rejoin", "--yes") // as the status advises
+	h.run(h.server, "machine", "rejoin", "--yes") // as the status advises
 	waitRoles(t, h.ctx, witness, map[string]string{"nas": "learner", witness.Name: "voter"})
 	h.save(h.server, "later", "later")
 }
@@ -519,7 +519,7 @@ func TestWitnessDoesNotFollowARemovedMachine(t *testing.T) {
 // Whoever has the keys of a backup can publish the server's own signed snapshot again, and claim that it is newer.
 func TestServerIgnoresAReplayedBackup(t *testing.T) {
 	h := newTimeTravel(t, 0)
-	h.run(h.server, "remote", "add", "usb", t.TempDir())
+	h.run(h.server, "backup", "add", "usb", t.TempDir())
 	untilStatus(t, h.ctx, h.server, "a current backup", func(st api.Status) bool {
 		return len(st.Backups) == 1 && st.Backups[0].State == api.BackupCurrent
 	})

@@ -106,8 +106,8 @@ func (pc windowsPC) installAndJoin(ctx context.Context) {
 func (pc windowsPC) useTray() {
 	pc.t.Log("The tray appears only once, and leaves a console that was opened for it")
 	pc.d.waitTrayIcon("synced")
-	pc.run("start", "/wait", "/unix", pc.path(windowsProgram), "tray")
-	if out := pc.run("cmd", "/c", "lockstep tray"); !strings.Contains(out, "already running") {
+	pc.run("start", "/wait", "/unix", pc.path(windowsProgram), "service", "tray")
+	if out := pc.run("cmd", "/c", "lockstep service tray"); !strings.Contains(out, "already running") {
 		pc.t.Errorf("a second tray printed %q", out)
 	}
 	pc.waitProcesses(trayProcess, 1)

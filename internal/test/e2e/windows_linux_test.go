@@ -174,7 +174,7 @@ func TestWindows(t *testing.T) {
 	must(t, err)
 	// Wine maps ACLs to modes, but always adds the parent's entries.
 	must(t, errors.Join(os.Mkdir(w.path("home"), 0o755), os.Chmod(w.path(""), 0o700)))
-	cli("join", invite.Token, "--name", "windows", "--listen", "127.0.0.1:0")
+	cli("machine", "join", invite.Token, "--name", "windows", "--listen", "127.0.0.1:0")
 	cli("up", "--detach")
 	must(t, os.Mkdir(windows.Tree, 0o755))
 	cli("folder", "add", `C:\tree`, "--name", folderName)
@@ -221,11 +221,11 @@ func TestWindows(t *testing.T) {
 	converge()
 
 	t.Log("A transaction is committed, and a failed one is discarded")
-	if out := cli("commit", `C:\tree\new`, "-m", "two files", "--", `C:\windows\system32\cmd.exe`, "/c", `echo a>C:\tree\new\file&&echo b>C:\tree\new\b`); !strings.Contains(out, "committed") {
+	if out := cli("history", "commit", `C:\tree\new`, "-m", "two files", "--", `C:\windows\system32\cmd.exe`, "/c", `echo a>C:\tree\new\file&&echo b>C:\tree\new\b`); !strings.Contains(out, "committed") {
 		t.Errorf("commit printed %q", out)
 	}
 	want["new/file"], want["new/b"] = "a", "b"
-	out, err := w.command(exe, "commit", `C:\tree\new`, "-m", "fails", "--", `C:\windows\system32\cmd.exe`, "/c", `echo c>C:\tree\new\file&&exit 1`).CombinedOutput()
+	out, err := w.command(exe, "history", "commit", `C:\tree\new`, "-m", "fails", "--", `C:\windows\system32\cmd.exe`, "/c", `echo c>C:\tree\new\file&&exit 1`).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "the discarded files are in") {
 		t.Errorf("a failed commit returned %v and printed %q", err, out)
 	}

@@ -75,19 +75,25 @@ func (n *Node) command(args ...string) []string {
 // LogPath returns the path of the file that collects the daemon's output across restarts.
 func (n *Node) LogPath() string { return filepath.Join(filepath.Dir(n.Home), "log") }
 
-// Init creates the node's identity by running a command such as `init` or `join TOKEN`. It
+// Init creates the node's identity by running the `machine` subcommand `init` or `join TOKEN`. It
 // appends the flags for the node's name and addresses to args.
 func (n *Node) Init(ctx context.Context, args ...string) error {
 	args = append(slices.Clone(args), "--name", n.Name, "--listen", cmp.Or(n.Listen, loopback()))
 	if n.proxy != nil {
 		args = append(args, "--advertise", n.proxy.addr())
 	}
-	r, err := n.cluster.run(ctx, "", n.command(args...))
+	r, err := n.cluster.run(ctx, "", n.command(append([]string{"machine"}, args...)...))
 	if err != nil {
 		return err
 	}
+	if strings.Contains(r.Stderr, "unknown flag: --name") { // Release 0.5.0 has `init` only at the top level.
+		r, err = n.cluster.run(ctx, "", n.command(args...))
+		if err != nil {
+			return err
+		}
+	}
 	if r.Code != 0 {
-		return fmt.Errorf("lockstep %s: exit %d: %s", args[0], r.Code, strings.TrimSpace(r.Stderr))
+		return fmt.Errorf("lockstep machine %s: exit %d: %s", args[0], r.Code, strings.TrimSpace(r.Stderr))
 	}
 	if settings := n.cluster.opts.Settings; settings != "" {
 		return os.WriteFile(filepath.Join(n.Home, "config.toml"), []byte(settings), 0o600)

@@ -133,7 +133,7 @@ check_install() {
   must_fail lockstep status
 }
 
-lockstep init --listen 127.0.0.1:0 --name anna
+lockstep machine init --listen 127.0.0.1:0 --name anna
 
 step "the system's unit"
 ctl() { systemctl "$@"; }

@@ -141,7 +141,7 @@ lifecycle rpm system lockstep@anna user
 step "files and history are kept"
 grep -q hello docs/file
 anna /opt/lockstep up --detach >/dev/null
-anna /opt/lockstep cat docs/file@1 | grep hello
+anna /opt/lockstep history cat docs/file@1 | grep hello
 anna /opt/lockstep stop
 systemctl stop manager
 step "all checks passed"

@@ -23,7 +23,7 @@ cp --sparse=always /in/long.mp4 /in/plain.heic /home/anna/photos/
 chown anna: /home/anna/photos/*
 
 step "it syncs a photo and a video of 2 GB"
-as_anna lockstep init --name nas --listen 127.0.0.1:7417
+as_anna lockstep machine init --name nas --listen 127.0.0.1:7417
 ctl start --job-mode=ignore-dependencies "$service"
 expect MemoryDenyWriteExecute yes
 as_anna lockstep folder add /home/anna/photos

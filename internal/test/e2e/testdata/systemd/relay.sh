@@ -17,7 +17,7 @@ step "it listens on port 443 without root"
 ctl start --job-mode=ignore-dependencies "$service"
 pid=$(show MainPID)
 [ "$(awk '/^Uid:/ {print $3}' "/proc/$pid/status")" != 0 ]
-member init --name nas --listen 127.0.0.1:7417
+member machine init --name nas --listen 127.0.0.1:7417
 member daemon &
 until_ says "no relay"
 old=$(lockstep relay token)
@@ -25,7 +25,7 @@ member relay use "${old##* }"
 until_ says "reached through the relay at 127.0.0.2:443"
 
 step "root changes its settings while it runs"
-lockstep relay web "$(member node ls --json | grep -oE '[0-9a-f]{64}')"
+lockstep relay web "$(member machine ls --json | grep -oE '[0-9a-f]{64}')"
 until_ says "sends browsers to nas"
 new=$(lockstep relay rotate)
 until_ says "has a new secret"
