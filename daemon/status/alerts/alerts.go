@@ -195,6 +195,9 @@ func (s *Service) List() []api.Alert {
 	out := []api.Alert{}
 	for _, a := range s.state.Alerts {
 		cause := &a.Cause
+		if _, isKnown := cause.Code.Message(); !isKnown {
+			continue // Another release raised it. It stays in the file until it expires, in case that release returns.
+		}
 		if a.Joined > 0 {
 			cause.Code = reason.AccessAdded.Code()
 			cause.Count = a.Joined + 1
