@@ -107,6 +107,7 @@ var volatile = []struct {
 	replacement string
 }{
 	{token, "TOKEN"},
+	{regexp.MustCompile(`\bversion \d+\.\d+\.\d+\S*`), "VERSION"},
 	{regexp.MustCompile(`\d{4}-\d\d-\d\d[ T]\d\d:\d\d(:\d\d)?(\.\d+)?(Z|[+-]\d\d:\d\d)?`), "TIME"},
 	{regexp.MustCompile(`\b([A-Z][a-z]{2} +\d{1,2} )?\d\d:\d\d(:\d\d)?\b`), "TIME"}, // with an optional date
 	{regexp.MustCompile(`(\d+\.\d+\.\d+\.\d+|\[[0-9a-f:]+\]):\d+`), "ADDR"},
