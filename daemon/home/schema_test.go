@@ -9,5 +9,5 @@ import (
 // TestSchema pins node.json. Older programs refuse one with an unknown key.
 func TestSchema(t *testing.T) {
 	t.Parallel()
-	golden.Schema(t, `^floorVersion `, storedConfig{})
+	golden.Schema(t, `^unnumberedFormat `, storedConfig{})
 }

@@ -38,7 +38,10 @@ func TestPackingOnArrivalNeedsRoomForBothCopies(t *testing.T) {
 	store, err := chunks.Open(chunks.Options{FS: memfs.New(memfs.Options{Capacity: 120 << 20}), KV: db, Reserve: 10 << 20})
 	check(t, err)
 	defer store.Close()
-	ws := &workspace.Workspace{Chunks: store, IsKeeper: func() bool { return true }}
+	other := newNode(t, memfs.Options{}, "").ws
+	ws := &workspace.Workspace{
+		ID: other.ID, Machine: other.Machine, OpenRoot: other.OpenRoot, Chunks: store, IsKeeper: func() bool { return true },
+	}
 	if !ws.PacksOnArrival(45 << 20) {
 		t.Error("a file that fits twice is not packed")
 	}

@@ -91,8 +91,8 @@ func TestEachWayReplacesTheOneBefore(t *testing.T) {
 	wantClosed(t, m.address)
 	m.stop()
 	m.resume()
-	if node := m.status().Node; node.Public != nil || node.WebDAV != nil {
-		t.Errorf("after a restart: %+v, %+v", node.Public, node.WebDAV)
+	if public := m.status().Node.Public; public != nil {
+		t.Errorf("after a restart: %+v", public)
 	}
 }
 

@@ -9,5 +9,5 @@ import (
 // TestSchema pins the documents in a backup.
 func TestSchema(t *testing.T) {
 	t.Parallel()
-	golden.Schema(t, `^floorFormat |^ownerName `, document{})
+	golden.Schema(t, `^firstFormat |^ownerName `, document{})
 }
