@@ -83,19 +83,28 @@ func newApp(d Deps) *app {
 	}
 }
 
+// start is called once the arguments and flags are accepted, before the command runs.
+func (a *app) start() {
+	a.started = true
+	a.out.EncodeNotices()
+	a.prompt.Stderr = a.out.Stderr
+}
+
 // Main runs one command and returns the exit code.
 func Main(ctx context.Context, d Deps, args []string) int {
 	a := newApp(d)
 	root := newRootCommand(a)
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
+	a.out.FlushNotices()
 	if err == nil {
 		return exitOK
 	}
 	if errors.Is(err, errAlreadyPrinted) {
-		return exitFailed
+		return exitCode(err)
 	}
 	if !a.started {
+		a.out.JSON = asksForJSON(args)
 		err = usageError(cmd, err)
 	}
 	if home, homeErr := a.env.home(); homeErr == nil && api.CodeOf(err) == api.CodeNotRunning {
@@ -103,7 +112,7 @@ func Main(ctx context.Context, d Deps, args []string) int {
 			err = api.Errorf(api.CodeNotRunning, "the daemon is not running: %w", old)
 		}
 	}
-	printError(a.out.Stderr, err)
+	reportError(a.out, err)
 	return exitCode(err)
 }
 
@@ -120,7 +129,7 @@ change becomes a numbered revision that you can look at or take back.
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
-			a.started = true
+			a.start()
 			return resolveFolders(a.env, cmd, args)
 		},
 	}
@@ -130,7 +139,7 @@ change becomes a numbered revision that you can look at or take back.
 	root.SetErr(a.out.Stderr)
 	f := root.PersistentFlags()
 	f.StringVar(&a.env.homeFlag, "home", "", "use `DIR` as Lockstep's home directory (settings and history)\n(default: $LOCKSTEP_HOME or the XDG data directory)")
-	f.BoolVar(&a.out.JSON, "json", false, "print the result as JSON")
+	f.BoolVar(&a.out.JSON, "json", false, "print the result, warnings and errors as JSON")
 	addGroup := func(id, title string, cmds ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: id, Title: title})
 		for _, cmd := range cmds {
@@ -143,10 +152,10 @@ change becomes a numbered revision that you can look at or take back.
 	addGroup("sync", "Syncing:",
 		newStatusCommand(a), newAlertsCommand(a), newFolderCommand(a), newConflictsCommand(a), newWaitCommand(a),
 		newPauseCommand(a), newResumeCommand(a), newMountCommand(a), newUnmountCommand(a))
-	addGroup("access", "People, phones, links and guests:", newPersonCommand(a), newDeviceCommand(a), newShareCommand(a), newPublicCommand(a))
 	addGroup("back", "Looking back, and getting files back:",
 		newFindCommand(a), newLsCommand(a), newLogCommand(a), newUndoCommand(a), newRollbackCommand(a), newRestoreCommand(a),
 		newHistoryCommand(a))
+	addGroup("access", "People, phones, links and guests:", newPersonCommand(a), newDeviceCommand(a), newShareCommand(a), newPublicCommand(a))
 	addGroup("machines", "Machines:", newMachineCommand(a), newServiceCommand(a), newConfigCommand(a), newRelayCommand(a))
 	addGroup("accidents", "Backups and accidents:",
 		newBackupCommand(a), newRecoverCommand(a), newDoctorCommand(a), newWhyCommand(a))
@@ -202,9 +211,11 @@ func requireSubcommand(cmd *cobra.Command) *cobra.Command {
 		if len(args) > 0 {
 			return unknownCommand(cmd, args[0])
 		}
-		cmd.SetOut(cmd.ErrOrStderr())
-		if err := cmd.Help(); err != nil {
-			return err
+		if isJSON, _ := cmd.Flags().GetBool("json"); !isJSON { // Every command has the flag.
+			cmd.SetOut(cmd.ErrOrStderr())
+			if err := cmd.Help(); err != nil {
+				return err
+			}
 		}
 		return errors.New("no command specified")
 	}

@@ -78,12 +78,12 @@ func TestUsageErrors(t *testing.T) {
 		{"wait", "--timeout", "soon"}, {"wait", "--timeout", "0s"}, {"wait", "/a/b"}, {"machine", "join"}, {"invite", "--role", "king"},
 		{"invite", "--ttl", "1y"}, {"invite", "--ttl", "0s"}, {"folder", "add"}, {"folder", "add", ""},
 		{"folder", "add", "x", "--prefer", "all"}, {"folder", "add", "x", "--name", "n/o"}, {"folder", "rm"},
-		{"log", "docs", "-n", "-1"}, {"log", "docs", "--since", "whenever"}, {"up", "--name", "x"}, {"conflicts", "nothing"},
+		{"log", "docs", "-n", "-1"}, {"log", "docs", "--since", "whenever"}, {"up", "--name", "x"}, {"conflicts", "nothing", "more"},
 		{"conflicts", "show"}, {"conflicts", "show", "docs"}, {"conflicts", "show", "docs#x"}, {"conflicts", "show", "#0"}, {"conflicts", "show", "Docs#1"},
 		{"conflicts", "show", "docs#1", "--side", "mine"}, {"conflicts", "resolve", "docs#1"}, {"conflicts", "resolve", "docs#1", "--keep", "mine"},
 		{"conflicts", "resolve", "docs#1", "--keep", "both", "--with", "x"}, {"conflicts", "resolve", "--keep", "both"},
 		{"history", "bisect", "docs", "--good", "1"}, {"history", "bisect", "docs", "--", "true"}, {"history", "bisect", "docs", "true", "--good", "1"}, {"history", "bisect", "docs", "--good", "1", "--", "no-such-program"},
-		{"history", "cat", "--json", "docs@1"}, {"machine", "init", "extra"}, {"version", "extra"}, {"demo", "a", "b"},
+		{"machine", "init", "extra"}, {"version", "extra"}, {"demo", "a", "b"},
 		{"folder", "set"}, {"folder", "set", "docs", "mode"}, {"folder", "set", "docs", "mode="}, {"folder", "set", "docs", "mode=send", "mode=both"},
 	} {
 		out := w.run(t, 2, args...)

@@ -34,7 +34,7 @@ type completer struct {
 // Use lines, such as FOLDER and PATH@REV.
 func (c *completer) addTo(cmd *cobra.Command) {
 	words := strings.Fields(cmd.Use)[1:]
-	if cmd.ValidArgsFunction == nil && len(cmd.ValidArgs) == 0 && !cmd.HasSubCommands() && len(words) > 0 {
+	if cmd.ValidArgsFunction == nil && len(cmd.ValidArgs) == 0 && len(words) > 0 {
 		cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 			i := len(args)
 			if i >= len(words) {

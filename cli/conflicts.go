@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -12,32 +13,53 @@ import (
 	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
+
+type conflictsOptions struct {
+	all    bool
+	folder string // empty for all folders
+}
 
 func newConflictsCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "conflicts",
+		Use:   "conflicts [PATH]",
 		Short: "List, inspect and resolve conflicts",
 		Long: `When a file is changed on two machines at once, Lockstep keeps both versions.
 The one committed first stays in place and is called "current". The "other"
 version is saved next to it as a conflict copy, named
 "name (conflict MACHINE rREVISION).ext".
 
-Without a subcommand, this lists the open conflicts. You can also resolve a
-conflict by hand: delete the copy to keep the current version, move it over the
-file to keep the other one, or rename it to keep both.`,
-		Args: cobra.NoArgs,
+Without a subcommand, this lists the open conflicts in PATH, or in all folders.
+PATH is a folder, a directory or a file, as for "lockstep log". For a folder
+that is named like a subcommand, add a colon: "lockstep conflicts show:".
+
+You can also resolve a conflict by hand: delete the copy to keep the current
+version, move it over the file to keep the other one, or rename it to keep both.`,
+		Example: `  lockstep conflicts
+  lockstep conflicts docs
+  lockstep conflicts docs:reports --all
+  lockstep conflicts .`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case len(args) <= 1:
+				return nil
+			case len(suggestCommands(cmd, args[0])) > 0:
+				return unknownCommand(cmd, args[0])
+			}
+			return errors.New("wrong arguments; usage: `lockstep conflicts [PATH]`")
+		},
 	}
-	var r api.ConflictsRequest
+	var o conflictsOptions
 	add := func(c *cobra.Command) {
-		c.Flags().BoolVar(&r.All, "all", false, "include resolved conflicts")
-		c.Flags().StringVar(&r.Folder, "folder", "", "list only the conflicts in `FOLDER`")
-		c.RunE = func(cmd *cobra.Command, _ []string) error { return runConflicts(cmd.Context(), a, r) }
+		c.Flags().BoolVar(&o.all, "all", false, "include resolved conflicts")
+		c.Flags().StringVar(&o.folder, "folder", "", "list only the conflicts in `FOLDER`")
+		c.RunE = func(cmd *cobra.Command, args []string) error { return runConflicts(cmd.Context(), a, o, args) }
 	}
 	ls := &cobra.Command{
-		Use:   "ls",
+		Use:   "ls [PATH]",
 		Short: "List open conflicts",
-		Args:  cobra.NoArgs,
+		Args:  cobra.MaximumNArgs(1),
 	}
 	add(ls)
 	add(cmd)
@@ -45,31 +67,40 @@ file to keep the other one, or rename it to keep both.`,
 	return cmd
 }
 
-func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
+func runConflicts(ctx context.Context, a *app, o conflictsOptions, args []string) error {
 	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
+	scope := conflictScope{folder: o.folder}
+	if len(args) == 1 {
+		if scope, err = scopeOfConflicts(ctx, a.env, svc, args[0]); err != nil {
+			return err
+		}
+	}
+	if o.folder != "" && o.folder != scope.folder {
+		return badUsage("conflicts: %s is not in the folder %q; leave out --folder", render.Quoted(args[0]), o.folder)
+	}
 	if a.out.JSON {
 		out := output.NewJSONArray(a.out.Stdout)
-		err := api.OpConflicts.Call(ctx, svc, r, func(c api.Conflict) error { return out.Add(c) })
+		err := scope.list(ctx, svc, o.all, func(c api.Conflict) error { return out.Add(c) })
 		if err := warnIfPartial(a.out, err); err != nil {
 			return err
 		}
 		return out.Close()
 	}
 	head := []string{"ID", "KIND", "CURRENT", "OTHER", "SINCE", "PATH"}
-	if r.All {
+	if o.all {
 		head = []string{"ID", "KIND", "CURRENT", "OTHER", "RESOLUTION", "PATH"}
 	}
 	t := output.NewTable(head...)
 	t.MaxWidth = output.TerminalWidth(a.out.Stdout)
 	n, open := 0, false
-	err = api.OpConflicts.Call(ctx, svc, r, func(c api.Conflict) error {
+	err = scope.list(ctx, svc, o.all, func(c api.Conflict) error {
 		n++
 		open = open || c.State == "open"
 		row := []string{c.ID, c.Kind, formatSide(c.WinnerNode, c.WinnerRevision), formatSide(c.LoserNode, c.LoserRevision), c.Time.Local().Format("Jan _2 15:04")}
-		if r.All {
+		if o.all {
 			row[4] = formatResolution(c)
 		}
 		return t.AddTo(a.out.Stdout, append(row, output.Printable(c.Path))...)
@@ -77,10 +108,10 @@ func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
 	if err := warnIfPartial(a.out, err); err != nil {
 		return err
 	}
-	defer writeComingConflicts(ctx, a.out.Stdout, svc, r.Folder)
+	defer writeComingConflicts(ctx, a.out.Stdout, svc, scope)
 	if n == 0 {
 		what := "no open conflicts\n"
-		if r.All {
+		if o.all {
 			what = "no conflicts\n"
 		}
 		_, err = io.WriteString(a.out.Stdout, what)
@@ -100,24 +131,27 @@ resolve: lockstep conflicts resolve ID --keep current|other|both
 	return err
 }
 
-// writeComingConflicts lists the paths that were changed on both sides without a quorum, in one folder or
-// in all. This only adds to the list of conflicts, so it writes nothing if the status is unavailable.
-func writeComingConflicts(ctx context.Context, w io.Writer, svc api.Service, folder string) {
+// writeComingConflicts lists the paths that were changed on both sides without a quorum, within the
+// scope. This only adds to the list of conflicts, so it writes nothing if the status is unavailable.
+func writeComingConflicts(ctx context.Context, w io.Writer, svc api.Service, scope conflictScope) {
 	st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
 	if err != nil {
 		return
 	}
 	var paths strings.Builder
 	for _, f := range st.Folders {
-		selected := folder == "" || folder == f.Name
+		selected := scope.folder == "" || scope.folder == f.Name
 		if !selected || f.Tentative == nil {
 			continue
 		}
 		unlisted := f.Tentative.EditedOnBothSides
 		for _, p := range f.Tentative.Waiting {
-			if p.Cause.Is(reason.EditedOnBothSides) {
+			if !p.Cause.Is(reason.EditedOnBothSides) {
+				continue
+			}
+			unlisted--
+			if scope.contains(p.Path, p.PathB64) {
 				fmt.Fprintf(&paths, "  %s:%s\n", f.Name, output.Printable(p.Path))
-				unlisted--
 			}
 		}
 		if unlisted > 0 {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,8 +28,9 @@ const (
 	exitProblems   = 5 // a check ran and found problems
 )
 
-// errAlreadyPrinted makes a command fail without a message, because its child process has printed one.
-var errAlreadyPrinted = errors.New("the child process has failed")
+// errAlreadyPrinted makes a command fail without a message, because the command or its child process has said
+// enough. Joined to another error, it leaves the exit code to that one.
+var errAlreadyPrinted = errors.New("the failure has been reported")
 
 // exitCodes maps control API error codes to exit codes.
 var exitCodes = map[api.Code]int{
@@ -64,6 +67,48 @@ func usageError(cmd *cobra.Command, err error) error {
 // badUsage returns a usage error for a mistake found after flag parsing.
 func badUsage(format string, args ...any) error {
 	return api.Errorf(api.CodeUsage, format, args...)
+}
+
+// reportError prints the error that has ended a command.
+func reportError(out *output.Printer, err error) {
+	if !out.JSON {
+		printError(out.Stderr, err)
+		return
+	}
+	_ = output.PrintJSON(out.Records(), errorObject(err)) // There is nowhere to report a failure of stderr.
+}
+
+// errorObject returns err as the API would send it, with the class that matches the exit code.
+func errorObject(err error) api.Error {
+	e := *api.AsError(err)
+	if exitCode(err) == exitUsage {
+		e.Code = api.CodeUsage
+	}
+	if errors.Is(err, context.Canceled) {
+		return api.Error{Code: e.Code, Message: "interrupted"}
+	}
+	// AsError moves the hint of a wrapped error into the message.
+	if inner, ok := errors.AsType[*api.Error](err); ok && e.Hint == "" {
+		if message, hasHint := strings.CutSuffix(e.Message, "; "+inner.Hint); hasHint {
+			e.Message = message
+			e.Hint = inner.Hint
+		}
+	}
+	return e
+}
+
+// asksForJSON reports whether args has --json. The flag parser stops at its first error, and so may not have seen it.
+func asksForJSON(args []string) (isSet bool) {
+	for _, arg := range args {
+		if arg == "--" {
+			break
+		}
+		if value, hasValue := strings.CutPrefix(arg, "--json="); hasValue {
+			isSet, _ = strconv.ParseBool(value) // An invalid value counts as false.
+		}
+		isSet = isSet || arg == "--json"
+	}
+	return isSet
 }
 
 // printError prints err on one line, followed by any paths that it carries.

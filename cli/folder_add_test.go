@@ -138,7 +138,7 @@ func TestFolderAddSaysWhatItNeedsFirst(t *testing.T) {
 	if err := json.Unmarshal([]byte(w.run(t, 0, "folder", "add", "d", "--json")), &res); err != nil {
 		t.Fatal(err)
 	}
-	if before != "warning: the need\n" || res.Space == nil || res.Space.Download != 7 {
+	if before != `{"notice":"warning: the need"}`+"\n" || res.Space == nil || res.Space.Download != 7 {
 		t.Errorf("it printed %q, and then %+v", before, res.Space)
 	}
 }

@@ -15,8 +15,8 @@ var everydayCommands = []struct {
 	names []string
 }{
 	{"Sync:", []string{"up", "ui", "status", "folder", "invite", "stop"}},
-	{"Reach your files from anywhere:", []string{"public", "person", "share"}},
 	{"Get something back:", []string{"log", "undo", "rollback"}},
+	{"Reach your files from anywhere:", []string{"public", "person", "share"}},
 	{"Be ready for accidents, and solve problems:", []string{"backup", "recover", "conflicts", "doctor"}},
 }
 

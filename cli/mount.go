@@ -118,7 +118,7 @@ func mountSpec(a *app, dir string) (spec mount.Spec, err error) {
 }
 
 func runMount(ctx context.Context, a *app, spec mount.Spec) error {
-	log := slog.New(slog.NewTextHandler(a.out.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	log := a.out.Logger(&slog.HandlerOptions{Level: slog.LevelWarn})
 	left, err := mount.Run(ctx, spec, log, func(m api.Mount) {
 		_ = printMounted(a.out, m, "press Ctrl-C to unmount it") // The mount works without its message.
 	})
@@ -159,10 +159,21 @@ func runMountDetached(ctx context.Context, a *app, spec mount.Spec) error {
 	if err != nil {
 		_ = cmd.Wait() // the result is in cmd.ProcessState
 		out, _ := io.ReadAll(io.NewSectionReader(stderr, offset, 2048))
-		cause := strings.TrimPrefix(strings.TrimSpace(string(out)), "lockstep: ")
-		return fmt.Errorf("the mount failed to start: %s", cmp.Or(cause, cmd.ProcessState.String()))
+		return fmt.Errorf("the mount failed to start: %s", cmp.Or(reportedFailure(string(out)), cmd.ProcessState.String()))
 	}
 	return printMounted(a.out, m, fmt.Sprintf("unmount it with `%s`", shell.Commandf("lockstep unmount %s", spec.Dir)))
+}
+
+// reportedFailure returns the text of the error that a command with --json has written to stderr. If there is none,
+// as after a crash, it returns all of stderr.
+func reportedFailure(stderr string) string {
+	for line := range strings.Lines(stderr) {
+		var failure api.Error
+		if json.Unmarshal([]byte(line), &failure) == nil && failure.Message != "" {
+			return failure.Error()
+		}
+	}
+	return strings.TrimSpace(stderr)
 }
 
 func printMounted(out *output.Printer, m api.Mount, howToEnd string) error {

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"log/slog"
 
 	"github.com/spf13/cobra"
 
@@ -41,7 +40,7 @@ It takes its flags from a line OPTIONS="..." in /etc/default/lockstep-relay.`,
 			if err != nil {
 				return err
 			}
-			o.Log = slog.New(slog.NewTextHandler(a.out.Stderr, nil))
+			o.Log = a.out.Logger(nil)
 			o.Ready = func(access node.RelayAccess) error {
 				if err := service.Notify(a.env.getenv("NOTIFY_SOCKET"), "READY=1"); err != nil {
 					o.Log.Warn("failed to notify systemd of readiness", "err", err)

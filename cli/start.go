@@ -243,7 +243,12 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 		defer file.Close()
 		logOutput = file
 	}
-	log, err := o.logger(logOutput, set)
+	logOptions, records := o, logOutput
+	if a.out.JSON && !o.toFile {
+		logOptions.format = "json"
+		records = a.out.Records()
+	}
+	log, err := logOptions.logger(records, set)
 	if err != nil {
 		return err
 	}

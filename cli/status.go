@@ -28,7 +28,7 @@ const staleAfter = 5 * time.Second
 
 type statusOptions struct {
 	watch, check, linearizable bool
-	ignored, space             bool
+	ignored, space, short      bool
 	folder                     string // empty for all folders
 }
 
@@ -37,9 +37,11 @@ func newStatusCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status [FOLDER]",
 		Short: "Show whether your folders and machines are in sync",
-		Long: `Show this machine, the members of its cluster, and the sync state of FOLDER or
-of all folders. Blocked paths and changes that need your approval are listed
-with the reason.
+		Long: `Show the sync state of FOLDER or of all folders, and then that of your machines.
+Blocked paths and changes that need your approval are listed with the reason.
+
+Use --short for a shell prompt. It prints one of: in sync, syncing, waiting,
+paused, needs attention, no folders, stopped, not set up, not responding.
 
 Use --check for monitoring. It fails if too few machines are online, a folder is
 halted or paused, changes are blocked or need your decision, a conflict is open,
@@ -52,9 +54,22 @@ If another machine erases history, the check fails until you dismiss the alert.
 It also fails while a mount has left files unsaved.`,
 		Example: `  lockstep status
   lockstep status docs --watch
+  lockstep status --short
   lockstep status --check --json`,
 		Args: cobra.MaximumNArgs(1),
+		// This replaces the root's function. --short resolves FOLDER itself, because it has its own answers for a
+		// daemon that is stopped or hangs.
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			a.start()
+			if o.short {
+				return nil
+			}
+			return resolveFolders(a.env, cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if o.short {
+				return runShortStatus(cmd, a, o, args)
+			}
 			if len(args) == 1 {
 				o.folder = args[0]
 			}
@@ -70,6 +85,7 @@ It also fails while a mount has left files unsaved.`,
 	f := cmd.Flags()
 	f.BoolVar(&o.watch, "watch", false, "keep showing changes until interrupted")
 	f.BoolVar(&o.check, "check", false, "exit with code 5 if anything needs attention")
+	f.BoolVar(&o.short, "short", false, "print the state in a word or two, for a shell prompt")
 	f.BoolVar(&o.ignored, "ignored", false, "list ignored paths and the rules that match them")
 	f.BoolVar(&o.space, "space", false, "show the disk usage of folders and their history")
 	f.BoolVar(&o.linearizable, "linearizable", false, "catch up with the cluster first, so that the result is current")
@@ -99,13 +115,8 @@ func runStatus(ctx context.Context, a *app, o statusOptions) error {
 		if err != nil {
 			return err
 		}
-		if st, err = o.filter(st); err != nil {
+		if st, err = o.filter(st, a.env.now()); err != nil {
 			return err
-		}
-		st.Problems = summary.Problems(st, a.env.now()) // of the selected folders only
-		isShare := slices.ContainsFunc(st.Folders, func(f api.FolderStatus) bool { return f.Name == o.folder && f.Share != nil })
-		if isShare { // It does not depend on this machine's cluster.
-			st.Problems = slices.DeleteFunc(st.Problems, func(p *reason.Reason) bool { return p.Folder != o.folder })
 		}
 		if err := show(st); err != nil {
 			return err
@@ -134,9 +145,10 @@ func warnOfOtherVersion(a *app, running string) {
 	fmt.Fprintln(a.out.Stderr, render.HintRestart)
 }
 
-// filter restricts st to the folder named on the command line, if any.
-func (o statusOptions) filter(st api.Status) (api.Status, error) {
+// filter restricts st and its problems to the folder named on the command line, if any.
+func (o statusOptions) filter(st api.Status, now time.Time) (api.Status, error) {
 	if o.folder == "" {
+		st.Problems = summary.Problems(st, now)
 		return st, nil
 	}
 	st.Folders = slices.DeleteFunc(st.Folders, func(f api.FolderStatus) bool { return f.Name != o.folder })
@@ -147,6 +159,11 @@ func (o statusOptions) filter(st api.Status) (api.Status, error) {
 	}
 	st.Unsubscribed = nil
 	st.Alerts = slices.DeleteFunc(st.Alerts, func(a api.Alert) bool { return a.Cause.Folder != "" && a.Cause.Folder != o.folder })
+	st.Problems = summary.Problems(st, now)
+	isShare := slices.ContainsFunc(st.Folders, func(f api.FolderStatus) bool { return f.Share != nil })
+	if isShare { // It does not depend on this machine's cluster.
+		st.Problems = slices.DeleteFunc(st.Problems, func(p *reason.Reason) bool { return p.Folder != o.folder })
+	}
 	return st, nil
 }
 
@@ -308,25 +325,24 @@ func writeFolders(w *strings.Builder, st api.Status, colour bool) {
 	}
 }
 
+// writeStatus describes the folders, and then the machines. Alerts come last, where they cannot scroll out of sight.
 func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
-	var machines, folders strings.Builder
-	if err := writeMachines(&machines, st, colour); err != nil {
-		return err
-	}
+	var folders strings.Builder
 	writeFolders(&folders, st, colour)
-	if isExchanging(st) {
-		fmt.Fprintf(w, "%s\n%s", strings.TrimPrefix(folders.String(), "\n"), machines.String())
-	} else {
-		w.WriteString(machines.String() + folders.String())
-	}
 	awaitsQuorum := func(r *reason.Reason) bool { return r.Is(reason.FolderAwaitsQuorum) }
 	hasPending := slices.ContainsFunc(st.Cluster.Reasons, awaitsQuorum)
 	if len(st.Folders)+len(st.Unsubscribed)+len(st.PrivateFolders)+len(st.Mounts) == 0 && !hasPending {
-		fmt.Fprintln(w, "\nno folders: add one with `lockstep folder add PATH`")
+		fmt.Fprintln(&folders, "\nno folders: add one with `lockstep folder add PATH`")
 	}
-	writePrivateFolders(w, st.PrivateFolders)
-	writeUnsubscribed(w, st)
-	writeMounts(w, st.Mounts)
+	writePrivateFolders(&folders, st.PrivateFolders)
+	writeUnsubscribed(&folders, st)
+	writeMounts(&folders, st.Mounts)
+	if folders.Len() > 0 {
+		fmt.Fprintln(w, strings.TrimPrefix(folders.String(), "\n"))
+	}
+	if err := writeMachines(w, st, colour); err != nil {
+		return err
+	}
 	if len(st.Alerts) > 0 {
 		fmt.Fprintln(w)
 		writeDecisions(w, st.Alerts)
@@ -558,7 +574,7 @@ func nodeTable(nodes []api.ClusterMember, style tableStyle) *output.Table {
 		columns = slices.Insert(columns, 1, "ROLE")
 	}
 	onlineColumn := slices.Index(columns, "ONLINE")
-	showVersions := style.roles || versionsDiffer(nodes) // Otherwise the first line of the status says it all.
+	showVersions := style.roles || versionsDiffer(nodes) // Otherwise the line about this machine says it all.
 	if showVersions {
 		columns = append(columns, "VERSION")
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -84,13 +85,14 @@ func TestStatusCheckAndBlocked(t *testing.T) {
 	w.run(t, 0, "status")
 }
 
-func TestStatusShowsNodeNoticeFirst(t *testing.T) {
+func TestStatusShowsNodeNoticeBelowTheMachine(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) {
 		return api.Status{Node: api.NodeStatus{Name: "a", Notice: "the previous daemon was killed"}}, nil
 	})
-	if out := w.run(t, 0, "status"); !strings.Contains(strings.Join(strings.Split(out, "\n")[:2], "\n"), "\n         the previous daemon was killed") {
+	out := w.run(t, 0, "status")
+	if !regexp.MustCompile(`(?m)^machine  a .*\n {9}the previous daemon was killed$`).MatchString(out) {
 		t.Errorf("%s", out)
 	}
 }

@@ -16,7 +16,8 @@ type Printer struct {
 	Getenv         func(string) string
 	JSON           bool // --json
 
-	line statusLine
+	line    statusLine
+	notices *noticeWriter // nil unless EncodeNotices has replaced Stderr
 }
 
 // Results returns Stdout in a form that is safe to use while progress is displayed.

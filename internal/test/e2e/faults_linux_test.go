@@ -325,12 +325,13 @@ func summarizeStatus(r harness.Result) string {
 	if r.Code != 0 {
 		return strings.Join(strings.Fields(r.Stderr), " ")
 	}
-	_, after, ok := strings.Cut("\n"+r.Stdout, "\n"+folderName+"  ") // The folder may come first.
+	_, after, ok := strings.Cut("\n"+r.Stdout, "\n"+folderName+"  ") // The folder comes first.
 	if !ok {
 		return ""
 	}
 	var out []string
-	node, cluster, _ := strings.Cut(r.Stdout, "\ncluster ")
+	_, machines, _ := strings.Cut(r.Stdout, "\nmachine  ")
+	node, cluster, _ := strings.Cut(machines, "\ncluster ")
 	if _, notice, ok := strings.Cut(node, "\n"); ok {
 		out = append(strings.Fields(notice), "/")
 	}
