@@ -23,6 +23,7 @@ var moreDecoders = []string{
 // notFuzzed gives the reason why a decoder needs no fuzz target in its own package.
 var notFuzzed = map[string]string{
 	"cli.runMountDetached":                "it reads the output of its own child process",
+	"cli.reportedFailure":                 "it reads the output of its own child process",
 	"daemon/node.ParseSize":               "it parses a command-line argument",
 	"cli/timespec.Parse":                  "it parses a command-line argument",
 	"cli/timespec.parseClock":             "it parses a command-line argument",
