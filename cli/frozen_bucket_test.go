@@ -11,9 +11,6 @@ import (
 	"sync"
 )
 
-// bucketKeys keep the S3 client from searching the environment and the network for credentials.
-var bucketKeys = map[string]string{"AWS_ACCESS_KEY_ID": "frozen", "AWS_SECRET_ACCESS_KEY": "frozen-secret"}
-
 // serveBucket serves the archive's bucket in place of the S3 server that the old program used, and returns its URL.
 func (c oldCluster) serveBucket() string {
 	listener := c.port("127.0.0.1:8333")

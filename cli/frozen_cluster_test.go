@@ -30,6 +30,13 @@ const frozenRoot = "/tmp/lockstep-fixture"
 
 var frozenAddress = regexp.MustCompile(`127\.0\.0\.1:[0-9]+`)
 
+// frozenEnvironment keeps commands from using the desktop, and from searching the network for S3 credentials.
+var frozenEnvironment = map[string]string{
+	"LOCKSTEP_NOTIFICATIONS": "off",
+	"AWS_ACCESS_KEY_ID":      "frozen",
+	"AWS_SECRET_ACCESS_KEY":  "frozen-secret",
+}
+
 // oldCluster is an unpacked archive from testdata/frozen. Each machine has a directory with its home and the
 // folder "docs".
 type oldCluster struct {
@@ -141,7 +148,12 @@ func (c oldCluster) relocateRows(dir string) {
 // prepare creates the home of a new machine, with settings that keep the daemon off the network.
 func (c oldCluster) prepare(name string) {
 	c.check(os.MkdirAll(c.path(name, "home"), 0o700))
-	c.check(os.WriteFile(c.path(name, "home", "config.toml"), []byte("mdns = false\nui_listen = \"off\"\n"), 0o600))
+	const settings = `
+mdns = false
+ui_listen = "off"
+pause_on_metered = "false"
+`
+	c.check(os.WriteFile(c.path(name, "home", "config.toml"), []byte(settings), 0o600))
 }
 
 func (c oldCluster) glob(pattern string) []string {
@@ -180,7 +192,7 @@ func (c oldCluster) try(name string, args ...string) (string, error) {
 	var stdout, stderr bytes.Buffer
 	deps := cli.System()
 	deps.In = nil
-	deps.Getenv = func(key string) string { return cmp.Or(bucketKeys[key], os.Getenv(key)) }
+	deps.Getenv = func(key string) string { return cmp.Or(frozenEnvironment[key], os.Getenv(key)) }
 	deps.Out = &stdout
 	deps.Err = &stderr
 	if code := cli.Main(c.t.Context(), deps, append([]string{"--home", c.path(name, "home")}, args...)); code != 0 {

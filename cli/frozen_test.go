@@ -117,12 +117,17 @@ func (f frozenArchive) testBackup(t *testing.T, kind string) {
 		source = append(source, "--key-file", c.path("backups", "key"))
 	}
 	c.prepare("new")
-	c.run("new", append([]string{"backup", "recover", "--to", c.path("new"), "--listen", "127.0.0.1:0"}, source...)...)
 	// Without this address book, the daemon would look for the other machines at the ports in the backup.
 	c.check(os.WriteFile(c.path("new", "home", "addresses.json"), c.read(c.path("a", "home", "addresses.json")), 0o600))
+	// So would the recovery without --read-only. The new machine takes the backup over afterwards instead.
+	c.run("new", append([]string{"backup", "recover", "--read-only", "--to", c.path("new"), "--listen", "127.0.0.1:0"}, source...)...)
 	c.start("new")
 	c.waitForTree(c.tree(fmt.Sprint("want/", len(c.oracle("backup-log.json")))), "new")
 	f.checkHistory(c, "new", "backup-log.json")
+	if kind != "file" {
+		c.run("new", append([]string{"backup", "add", "safe"}, source...)...)
+		c.eventually("new", "backup", "test", "safe", "--key-file", c.path("backups", "key"))
+	}
 	c.checkSaves("new")
 	// A recovery suspends all access, because the backup may not know that some of it was revoked.
 	if f.shares {
