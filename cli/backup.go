@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,33 +12,8 @@ import (
 )
 
 func newBackupCommand(a *app) *cobra.Command {
-	cmd := newBackupGroup(a, "backup")
-	refuse := cmd.Args
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 1 && !slices.Contains(likelySubcommands, args[0]) {
-			return nil
-		}
-		return refuse(cmd, args)
-	}
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return refuseArchive(cmd.Context(), a) }
-	cmd.Flags().Bool("force", false, "") // A scheduled "backup --force FILE" must get as far as the alert.
-	cmd.Flags().Lookup("force").Hidden = true
-	return cmd
-}
-
-// likelySubcommands are guesses at a subcommand, which must not be taken for the FILE of "backup FILE".
-var likelySubcommands = []string{"list", "remove", "delete", "restore", "status", "verify", "check", "create", "now", "help"}
-
-// newRemoteCommand returns the former name of the backup command.
-func newRemoteCommand(a *app) *cobra.Command {
-	cmd := newBackupGroup(a, "remote")
-	cmd.Hidden = true
-	return cmd
-}
-
-func newBackupGroup(a *app, name string) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   name,
+		Use:   "backup",
 		Short: "Keep an encrypted copy of everything on a disk or a server",
 		Long: `A backup stores every folder with its history, in a directory such as one on a
 USB disk, on an SFTP server or in an S3-compatible bucket. The machine on which
@@ -104,24 +78,4 @@ func runBackupTest(ctx context.Context, a *app, name, keyFile string) error {
 		return api.Errorf(api.CodeProblems, "the newest copy in the backup is damaged, so an older one was tested").WithHint(hint)
 	}
 	return err
-}
-
-// refuseArchive answers "backup FILE". It also tells the daemon, because nobody reads the errors of a scheduled job.
-func refuseArchive(ctx context.Context, a *app) error {
-	return api.Errorf(api.CodeUsage, "nothing was backed up: Lockstep no longer writes backup files, and version 0.4 reads the old ones").
-		WithHint("add an encrypted backup that stays up to date with `lockstep backup add NAME LOCATION`")
-}
-
-// newRestoreBackupCommand returns a command that only says what has replaced it.
-func newRestoreBackupCommand() *cobra.Command {
-	const advice = "Lockstep no longer reads backup files; restore one with version 0.4, and then upgrade; " +
-		"to recover from a disk, an SFTP server or a bucket, run `lockstep backup recover LOCATION`"
-	cmd := &cobra.Command{
-		Use:    "restore-backup",
-		Short:  "Say how to restore an old backup file",
-		Hidden: true,
-		RunE:   func(*cobra.Command, []string) error { return api.Errorf(api.CodeUsage, "%s", advice) },
-	}
-	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w: %s", err, advice) })
-	return cmd
 }

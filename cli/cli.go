@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -160,48 +159,34 @@ change becomes a numbered revision that you can look at or take back.
 	addGroup("accidents", "Backups and accidents:",
 		newBackupCommand(a), newRecoverCommand(a), newDoctorCommand(a), newWhyCommand(a))
 	root.CompletionOptions.HiddenDefaultCmd = true // "help all" mentions it.
-	root.AddCommand(formerCommands(a)...)
+	root.AddCommand(newVersionCommand(a))
+	root.AddCommand(installedCommands(a)...)
 	root.AddCommand(newDebugCommand(a), newShareProcessCommand(a), newManCommand(a), newRevisionsTopic())
 	root.AddCommand(newFileManagerCommand(a))
-	root.AddCommand(newRemoteCommand(a), newRestoreBackupCommand())
 
 	a.complete.addTo(root)
 	patchBashCompletion(root)
 	improveArgErrors(root)
-	root.SetFlagErrorFunc(explainRenamedFlag)
 	addHelp(root)
 	return requireSubcommand(root)
 }
 
-// historyCommands returns the subcommands of "history". Like those below, they are also among formerCommands.
-func historyCommands(a *app) []*cobra.Command {
-	return []*cobra.Command{
-		newShowCommand(a), newDiffCommand(a), newCatCommand(a), newBisectCommand(a), newCheckpointsCommand(a),
-		newCommitCommand(a), newTagCommand(a), newTagsCommand(a), newGCCommand(a), newPurgeCommand(a), newVerifyCommand(a),
-	}
-}
-
-func membershipCommands(a *app) []*cobra.Command {
-	return []*cobra.Command{newInitCommand(a), newJoinCommand(a), newLeaveCommand(a), newRejoinCommand(a), newUpgradeCommand(a)}
-}
-
-func processCommands(a *app) []*cobra.Command {
-	return []*cobra.Command{newDaemonCommand(a), newLaunchCommand(a), newTrayCommand(a), newEventsCommand(a), newPathsCommand(a)}
-}
-
-// formerCommands returns hidden commands with the names of release 0.4, which scripts and service files still use.
-func formerCommands(a *app) []*cobra.Command {
-	former := slices.Concat(historyCommands(a), membershipCommands(a), processCommands(a))
-	former = append(former, newUndeleteCommand(a), newVersionCommand(a))
-	for _, cmd := range former {
+// installedCommands returns hidden copies of two subcommands of "service". Service files, shortcuts and containers call
+// them by these names, and outlive an upgrade.
+func installedCommands(a *app) []*cobra.Command {
+	cmds := []*cobra.Command{newDaemonCommand(a), newLaunchCommand(a)}
+	for _, cmd := range cmds {
 		cmd.Hidden = true
 	}
-	return former
+	return cmds
 }
 
 func newHistoryCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{Use: "history", Short: "Compare, mark, check and clean up old versions"}
-	cmd.AddCommand(historyCommands(a)...)
+	cmd.AddCommand(
+		newShowCommand(a), newDiffCommand(a), newCatCommand(a), newBisectCommand(a), newCheckpointsCommand(a),
+		newCommitCommand(a), newTagCommand(a), newTagsCommand(a), newGCCommand(a), newPurgeCommand(a), newVerifyCommand(a),
+	)
 	return requireSubcommand(cmd)
 }
 
@@ -219,6 +204,13 @@ func requireSubcommand(cmd *cobra.Command) *cobra.Command {
 		}
 		return errors.New("no command specified")
 	}
+	// Flags are parsed first, so an unknown command would be blamed on its flags. Subcommands inherit this function.
+	cmd.SetFlagErrorFunc(func(failed *cobra.Command, err error) error {
+		if args := failed.Flags().Args(); failed == cmd && len(args) > 0 {
+			return unknownCommand(cmd, args[0])
+		}
+		return err
+	})
 	cmd.RunE = func(*cobra.Command, []string) error { return nil } // unreachable: Args always fails
 	return cmd
 }

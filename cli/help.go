@@ -43,9 +43,12 @@ func runHelp(cmd *cobra.Command, args []string) error {
 		printAllCommands(cmd.OutOrStdout(), cmd.Root())
 		return nil
 	}
-	topic, _, err := cmd.Root().Find(args)
+	topic, rest, err := cmd.Root().Find(args)
 	if err != nil {
 		return err
+	}
+	if topic == cmd.Root() && len(rest) > 0 {
+		return usageError(topic, unknownCommand(topic, rest[0]))
 	}
 	topic.InitDefaultHelpFlag()
 	return topic.Help()
@@ -102,6 +105,7 @@ Other:
   lockstep help COMMAND      Explain one command
   lockstep help revisions    How to specify paths and revisions
   lockstep completion SHELL  Print a completion script, such as for bash
+  lockstep version           Print the version
 `)
 	root.InitDefaultHelpFlag()
 	root.InitDefaultVersionFlag()

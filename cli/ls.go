@@ -177,25 +177,6 @@ type undeleteOptions struct {
 	since       string
 }
 
-// newUndeleteCommand returns the former name of "undo --deleted".
-func newUndeleteCommand(a *app) *cobra.Command {
-	var o undeleteOptions
-	cmd := &cobra.Command{
-		Use:   "undelete PATH",
-		Short: `Bring back deleted files, like "lockstep undo --deleted"`,
-		Args:  cobra.ExactArgs(1),
-		ValidArgsFunction: func(_ *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
-			if len(args) > 0 {
-				return nil, cobra.ShellCompDirectiveNoFileComp
-			}
-			return a.complete.pathInHistory(toComplete, true)
-		},
-		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), a, args[0]) },
-	}
-	o.addFlags(cmd)
-	return cmd
-}
-
 func (o *undeleteOptions) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.BoolVar(&o.all, "all", false, "also bring back files deleted long before their directory")
@@ -205,7 +186,7 @@ func (o *undeleteOptions) addFlags(cmd *cobra.Command) {
 
 func (o *undeleteOptions) run(ctx context.Context, a *app, path string) (err error) {
 	if o.all && o.since != "" {
-		return badUsage("undelete: use either --all or --since")
+		return badUsage("undo: use either --all or --since")
 	}
 	r := api.UndeleteRequest{All: o.all, DryRun: o.dryRun}
 	if r.Since, err = a.env.parseTimeFlag("since", o.since); err != nil {

@@ -19,9 +19,8 @@ import (
 
 func newMachineCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "machine",
-		Aliases: []string{"node"},
-		Short:   "List and manage your machines",
+		Use:   "machine",
+		Short: "List and manage your machines",
 		Long: `Every machine syncs files. One, three or five of them are also voters: a change
 is committed once a majority of the voters, called a quorum, has recorded it.
 The voters elect a leader to order the commits. The remaining machines are
@@ -40,7 +39,7 @@ is a server, it is the only voter.`,
 		newNodeVoteCommand(a, "promote", "always", "Make a machine a voter"),
 		newNodeVoteCommand(a, "demote", "never", "Make a machine a learner (non-voter)"),
 	)
-	cmd.AddCommand(membershipCommands(a)...)
+	cmd.AddCommand(newInitCommand(a), newJoinCommand(a), newLeaveCommand(a), newRejoinCommand(a), newUpgradeCommand(a))
 	return requireSubcommand(cmd)
 }
 

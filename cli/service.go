@@ -16,7 +16,7 @@ func newServiceCommand(a *app) *cobra.Command {
 		Short: "Choose how Lockstep runs and starts on this machine",
 	}
 	cmd.AddCommand(newServiceInstallCommand(a), newServiceUninstallCommand(a), newServiceStatusCommand(a), newServicePrintCommand(a))
-	cmd.AddCommand(processCommands(a)...)
+	cmd.AddCommand(newDaemonCommand(a), newLaunchCommand(a), newTrayCommand(a), newEventsCommand(a), newPathsCommand(a))
 	cmd.AddCommand(installerCommands()...)
 	return requireSubcommand(cmd)
 }

@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
@@ -30,22 +28,6 @@ func improveArgErrors(root *cobra.Command) {
 			return fmt.Errorf("%s takes no arguments, but got %q", cmd.Name(), args[0])
 		}
 	}
-}
-
-// renamedFlags maps the flags of earlier releases to their replacements.
-var renamedFlags = map[string]string{"ended": "destroy-removed", "seen": "if-unchanged-since"}
-
-// explainRenamedFlag names the replacement if err is about a flag that cmd used to have.
-func explainRenamedFlag(cmd *cobra.Command, err error) error {
-	unknown, ok := errors.AsType[*pflag.NotExistError](err)
-	if !ok {
-		return err
-	}
-	old := unknown.GetSpecifiedName()
-	if current := cmd.Flags().Lookup(renamedFlags[old]); current != nil {
-		return fmt.Errorf("--%s is now called --%s", old, current.Name)
-	}
-	return err
 }
 
 // unknownCommand returns the error for an unknown command, with suggestions.
