@@ -18,14 +18,14 @@ type Store interface {
 // concurrent with each other, but not with a commit.
 type Fork struct {
 	writes *Batch
-	mu     sync.Mutex       // guards base
-	base   *pebble.Iterator // its clones see the DB as it was when base was opened
+	mu     sync.Mutex // guards base
+	base   opaque     // an iterator, whose clones see the DB as it was when base was opened
 }
 
 // Fork returns a private copy of the committed batches. The caller closes it.
 func (d *DB) Fork() (*Fork, error) {
 	writes := d.NewReadBatch()
-	base, err := writes.b.NewIter(nil)
+	base, err := pebbleBatch(writes).NewIter(nil)
 	if err != nil {
 		writes.Discard()
 		return nil, wrapCorruption(err)
@@ -47,7 +47,7 @@ func (f *Fork) Iter(lo, hi []byte) (*Iter, error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	it, err := f.base.Clone(pebble.CloneOptions{IterOptions: &pebble.IterOptions{LowerBound: lo, UpperBound: hi}, RefreshBatchView: true})
+	it, err := f.base.(*pebble.Iterator).Clone(pebble.CloneOptions{IterOptions: &pebble.IterOptions{LowerBound: lo, UpperBound: hi}, RefreshBatchView: true})
 	if err != nil {
 		return nil, wrapCorruption(err)
 	}
@@ -66,10 +66,13 @@ func (f *Fork) Get(key []byte) (value []byte, ok bool, err error) {
 	return value, ok, it.Close()
 }
 
-func (f *Fork) commit(b *pebble.Batch) error { return errors.Join(f.writes.b.Apply(b, nil), b.Close()) }
+func (f *Fork) commit(b *Batch) error {
+	err := pebbleBatch(f.writes).Apply(pebbleBatch(b), nil)
+	return errors.Join(err, pebbleBatch(b).Close())
+}
 
 // Close discards the fork. Its iterators must be closed first.
 func (f *Fork) Close() error {
 	defer f.writes.Discard()
-	return f.base.Close()
+	return f.base.(*pebble.Iterator).Close()
 }

@@ -105,18 +105,15 @@ func (o Options) isRemoved(dir string) bool {
 // DB is one open store.
 type DB struct {
 	dir              string
-	disk             *disk
+	engine           opaque
 	noWAL            bool
 	cacheBytes       int64 // 0 selects the default
-	options          pebble.Options
 	log              logger
 	reportCorruption func(error)
 
-	// mu guards p and cache. Every call, iterator, snapshot and batch holds a read lock.
+	// mu guards the engine's store and cache. Every call, iterator, snapshot and batch holds a read lock.
 	// ReleaseMemory holds the write lock while it reopens the store.
-	mu    sync.RWMutex
-	p     *pebble.DB
-	cache *pebble.Cache // owned by p
+	mu sync.RWMutex
 }
 
 // Open opens the store in dir, creating it if necessary.
@@ -166,7 +163,10 @@ func Open(dir string, o Options) (*DB, error) {
 	under := &disk{FS: po.FS, dir: dir, fatal: o.Fatal}
 	po.FS = under
 	po.EventListener.FlushBegin = under.onFlushBegin
-	d := &DB{dir: dir, disk: under, noWAL: o.NoWAL, cacheBytes: o.CacheBytes, options: po, log: logger{o.Log, o.Fatal}, reportCorruption: o.reportCorruption}
+	d := &DB{
+		dir: dir, engine: &engine{disk: under, options: po}, noWAL: o.NoWAL, cacheBytes: o.CacheBytes,
+		log: logger{o.Log, o.Fatal}, reportCorruption: o.reportCorruption,
+	}
 	if err := d.open(); err != nil {
 		return nil, err
 	}
@@ -185,16 +185,16 @@ func (d *DB) Close() error {
 	defer h.release()
 	var ferr error
 	if d.noWAL {
-		ferr = d.p.Flush()
+		ferr = pebbleDB(d).Flush()
 	}
-	return d.describe("close", errors.Join(ferr, d.p.Close()))
+	return d.describe("close", errors.Join(ferr, pebbleDB(d).Close()))
 }
 
 // Flush makes all committed batches durable.
 func (d *DB) Flush() error {
 	h := d.pin()
 	defer h.release()
-	return d.p.Flush()
+	return pebbleDB(d).Flush()
 }
 
 // Checkpoint flushes and writes a consistent copy of the store to dir, by hard
@@ -203,11 +203,11 @@ func (d *DB) Checkpoint(dir string) error {
 	h := d.pin()
 	defer h.release()
 	if d.noWAL { // Otherwise the copy would miss the memtable.
-		if err := d.p.Flush(); err != nil {
+		if err := pebbleDB(d).Flush(); err != nil {
 			return err
 		}
 	}
-	return d.p.Checkpoint(dir, pebble.WithFlushedWAL())
+	return pebbleDB(d).Checkpoint(dir, pebble.WithFlushedWAL())
 }
 
 // Reader is the read interface of DB, Snapshot and Batch.
@@ -223,25 +223,25 @@ type Reader interface {
 func (d *DB) Get(key []byte) ([]byte, bool, error) {
 	h := d.pin()
 	defer h.release()
-	return get(d.p, key)
+	return get(pebbleDB(d), key)
 }
 
 // Read is like Get but reuses dst if it is large enough.
 func (d *DB) Read(key, dst []byte) ([]byte, bool, error) {
 	h := d.pin()
 	defer h.release()
-	return read(d.p, key, dst[:0])
+	return read(pebbleDB(d), key, dst[:0])
 }
 
 // Iter implements Reader.
 func (d *DB) Iter(lo, hi []byte) (*Iter, error) {
 	h := d.pin()
-	return iter(h, d.p, lo, hi)
+	return iter(h, pebbleDB(d), lo, hi)
 }
 
 // Snapshot is a frozen view. The caller closes it.
 type Snapshot struct {
-	s *pebble.Snapshot
+	s opaque
 	d *DB
 	h pin
 }
@@ -249,25 +249,27 @@ type Snapshot struct {
 // Snapshot returns a view of the committed batches.
 func (d *DB) Snapshot() *Snapshot {
 	h := d.pin()
-	return &Snapshot{d.p.NewSnapshot(), d, h}
+	return &Snapshot{pebbleDB(d).NewSnapshot(), d, h}
 }
 
 // Get implements Reader.
-func (s *Snapshot) Get(key []byte) ([]byte, bool, error) { return get(s.s, key) }
+func (s *Snapshot) Get(key []byte) ([]byte, bool, error) { return get(pebbleSnapshot(s), key) }
 
 // Iter implements Reader.
-func (s *Snapshot) Iter(lo, hi []byte) (*Iter, error) { return iter(s.d.pin(), s.s, lo, hi) }
+func (s *Snapshot) Iter(lo, hi []byte) (*Iter, error) {
+	return iter(s.d.pin(), pebbleSnapshot(s), lo, hi)
+}
 
 // Close releases the view.
 func (s *Snapshot) Close() error {
 	defer s.h.release()
-	return s.s.Close()
+	return pebbleSnapshot(s).Close()
 }
 
 // Iter walks keys in order: for it.Next() { it.Key(); it.Value() }; it.Close().
 // After its first error it yields nothing more.
 type Iter struct {
-	it      *pebble.Iterator
+	it      opaque
 	h       pin
 	started bool
 	seeked  bool
@@ -285,14 +287,14 @@ func (i *Iter) Next() bool {
 	}
 	if i.seeked {
 		i.seeked = false
-		return i.it.Valid()
+		return pebbleIter(i).Valid()
 	}
 	if !i.started {
 		i.started = true
-		return i.it.First()
+		return pebbleIter(i).First()
 	}
 	i.atSeek = false
-	return i.it.Next()
+	return pebbleIter(i).Next()
 }
 
 // maxSeekSteps is the number of keys that Seek steps over before it looks one up. A lookup visits every
@@ -307,7 +309,7 @@ func (i *Iter) Seek(key []byte) {
 	}
 	i.started = true
 	i.seeked = true
-	reached := func() bool { return !i.it.Valid() || bytes.Compare(key, i.it.Key()) <= 0 }
+	reached := func() bool { return !pebbleIter(i).Valid() || bytes.Compare(key, pebbleIter(i).Key()) <= 0 }
 	forward := i.atSeek && bytes.Compare(i.seekKey, key) <= 0
 	if forward && reached() {
 		return
@@ -315,36 +317,40 @@ func (i *Iter) Seek(key []byte) {
 	i.seekKey = append(i.seekKey[:0], key...)
 	i.atSeek = true
 	for n := 0; forward && n < maxSeekSteps; n++ {
-		i.it.Next()
+		pebbleIter(i).Next()
 		if reached() {
 			return
 		}
 	}
-	i.it.SeekGE(key)
+	pebbleIter(i).SeekGE(key)
 }
 
 // Err returns the iterator's first error, if any.
 func (i *Iter) Err() error {
 	if i.err == nil {
-		i.err = wrapCorruption(i.it.Error())
+		i.err = wrapCorruption(pebbleIter(i).Error())
 	}
 	return i.err
 }
 
 // steps returns how many stored keys the iterator has passed, including deleted and overwritten ones.
-func (i *Iter) steps() int { return i.it.Stats().ForwardStepCount[pebble.InternalIterCall] }
+func (i *Iter) steps() int { return pebbleIter(i).Stats().ForwardStepCount[pebble.InternalIterCall] }
 
 // Key is valid until the next call of Next or Seek.
-func (i *Iter) Key() []byte { return i.it.Key() }
+//
+//go:noinline
+func (i *Iter) Key() []byte { return pebbleIter(i).Key() }
 
 // Value is valid until the next call of Next or Seek.
-func (i *Iter) Value() []byte { return i.it.Value() }
+//
+//go:noinline
+func (i *Iter) Value() []byte { return pebbleIter(i).Value() }
 
 // Close releases the iterator and returns the first error it met.
 func (i *Iter) Close() error {
 	defer i.h.release()
 	err := i.Err()
-	closeErr := i.it.Close()
+	closeErr := pebbleIter(i).Close()
 	if err != nil {
 		return err
 	}
@@ -353,7 +359,7 @@ func (i *Iter) Close() error {
 
 // Batch collects writes that become visible together.
 type Batch struct {
-	b *pebble.Batch
+	b opaque
 	d *DB
 	h pin
 	// fork, if set, receives the writes instead of d.
@@ -363,36 +369,40 @@ type Batch struct {
 // NewBatch starts a batch. End it with Commit or Discard.
 func (d *DB) NewBatch() *Batch {
 	h := d.pin()
-	return &Batch{b: d.p.NewBatch(), d: d, h: h}
+	return &Batch{b: pebbleDB(d).NewBatch(), d: d, h: h}
 }
 
 // NewReadBatch starts a batch whose Get and Iter see its own writes too. It is
 // slower than NewBatch to write to.
 func (d *DB) NewReadBatch() *Batch {
 	h := d.pin()
-	return &Batch{b: d.p.NewIndexedBatch(), d: d, h: h}
+	return &Batch{b: pebbleDB(d).NewIndexedBatch(), d: d, h: h}
 }
 
 // Set stores value under key. Like Delete and DeleteRange, it panics if the batch is closed.
-func (b *Batch) Set(key, value []byte) { must(b.b.Set(key, value, nil)) }
+func (b *Batch) Set(key, value []byte) { must(pebbleBatch(b).Set(key, value, nil)) }
 
 // Delete removes key if it exists.
-func (b *Batch) Delete(key []byte) { must(b.b.Delete(key, nil)) }
+func (b *Batch) Delete(key []byte) { must(pebbleBatch(b).Delete(key, nil)) }
 
 // DeleteRange removes lo <= key < hi.
-func (b *Batch) DeleteRange(lo, hi []byte) { must(b.b.DeleteRange(lo, hi, nil)) }
+func (b *Batch) DeleteRange(lo, hi []byte) { must(pebbleBatch(b).DeleteRange(lo, hi, nil)) }
 
 // Get implements Reader on a batch made by NewReadBatch.
-func (b *Batch) Get(key []byte) ([]byte, bool, error) { return get(b.b, key) }
+func (b *Batch) Get(key []byte) ([]byte, bool, error) { return get(pebbleBatch(b), key) }
 
 // Iter implements Reader on a batch made by NewReadBatch.
-func (b *Batch) Iter(lo, hi []byte) (*Iter, error) { return iter(b.d.pin(), b.b, lo, hi) }
+func (b *Batch) Iter(lo, hi []byte) (*Iter, error) { return iter(b.d.pin(), pebbleBatch(b), lo, hi) }
 
 // Len is the batch's size in bytes.
-func (b *Batch) Len() int { return b.b.Len() }
+//
+//go:noinline
+func (b *Batch) Len() int { return pebbleBatch(b).Len() }
 
 // Empty reports whether nothing was written.
-func (b *Batch) Empty() bool { return b.b.Empty() }
+//
+//go:noinline
+func (b *Batch) Empty() bool { return pebbleBatch(b).Empty() }
 
 // Commit applies and closes the batch. If sync is true and the store has a WAL, this batch and
 // all earlier ones are durable on return, even if this one is empty. After an error the store
@@ -400,23 +410,23 @@ func (b *Batch) Empty() bool { return b.b.Empty() }
 func (b *Batch) Commit(sync bool) error {
 	defer b.h.release()
 	if b.fork != nil {
-		return b.fork.commit(b.b)
+		return b.fork.commit(b)
 	}
 	o := pebble.NoSync
-	if sync && !b.d.noWAL && b.b.Empty() {
-		must(b.b.LogData([]byte{0}, nil))
+	if sync && !b.d.noWAL && pebbleBatch(b).Empty() {
+		must(pebbleBatch(b).LogData([]byte{0}, nil))
 	}
 	if sync && !b.d.noWAL {
 		o = pebble.Sync
 	}
-	err := b.b.Commit(o)
-	return b.d.describe("write to", errors.Join(err, b.b.Close()))
+	err := pebbleBatch(b).Commit(o)
+	return b.d.describe("write to", errors.Join(err, pebbleBatch(b).Close()))
 }
 
 // Discard drops the batch.
 func (b *Batch) Discard() {
 	defer b.h.release()
-	_ = b.b.Close()
+	_ = pebbleBatch(b).Close()
 }
 
 // PrefixEnd returns the smallest key greater than every key that starts with

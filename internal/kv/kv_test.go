@@ -246,15 +246,15 @@ func TestReleaseMemory(t *testing.T) {
 		d := open(t, t.TempDir(), o)
 		set(t, d, false, "a", "b")
 		snap := d.Snapshot()
-		before := d.p
+		before := pebbleDB(d)
 		for _, reopened := range []bool{false, true} {
 			if err := d.ReleaseMemory(); err != nil {
 				t.Fatal(err)
 			}
-			if n := d.cache.Size(); n != 0 {
+			if n := engineOf(d).cache.Size(); n != 0 {
 				t.Errorf("%d bytes are cached", n)
 			}
-			if (d.p != before) != reopened {
+			if (pebbleDB(d) != before) != reopened {
 				t.Errorf("reopened = %v, want %v", !reopened, reopened)
 			}
 			if reopened {

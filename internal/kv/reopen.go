@@ -50,21 +50,22 @@ func (d *DB) ReleaseMemory() error {
 	if !d.mu.TryLock() { // Waiting for the lock would block new readers.
 		h := d.pin()
 		defer h.release()
-		d.cache.Reserve(int(d.cache.MaxSize()))() // Reserving the whole cache evicts its contents.
+		cache := engineOf(d).cache
+		cache.Reserve(int(cache.MaxSize()))() // Reserving the whole cache evicts its contents.
 		return nil
 	}
 	defer d.mu.Unlock()
 	// Without a WAL, Close would lose batches committed since the flush above.
 	if d.noWAL {
-		if err := d.p.Flush(); err != nil {
+		if err := pebbleDB(d).Flush(); err != nil {
 			return d.describe("flush", err)
 		}
 	}
 	// Writers are locked out, so no new background work can start.
-	if m := d.p.Metrics(); m.Compact.NumInProgress > 0 || m.Flush.NumInProgress > 0 {
+	if m := pebbleDB(d).Metrics(); m.Compact.NumInProgress > 0 || m.Flush.NumInProgress > 0 {
 		return ErrBusy
 	}
-	err := d.p.Close()
+	err := pebbleDB(d).Close()
 	if err == nil {
 		err = d.reopen()
 	}
@@ -113,18 +114,19 @@ func (d *DB) openOnce() error {
 	const usualCache, usualMemtable = 24 << 20, 8 << 20
 	cache := pebble.NewCache(cmp.Or(d.cacheBytes, int64(sysmem.Scale(usualCache))))
 	defer cache.Unref() // The store holds its own reference.
-	po := d.options
+	e := engineOf(d)
+	po := e.options
 	po.Cache = cache
 	po.MemTableSize = cmp.Or(po.MemTableSize, uint64(sysmem.Scale(usualMemtable)))
 	// The default scheduler wakes ten times a second to see whether more compactions may run.
 	// With a fixed limit of one, that is unnecessary: each compaction starts the next when it
 	// finishes.
 	po.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
-	p, err := d.disk.open(d.dir, &po)
+	p, err := e.disk.open(d.dir, &po)
 	if err != nil {
 		return err
 	}
-	d.p = p
-	d.cache = cache
+	e.p = p
+	e.cache = cache
 	return nil
 }

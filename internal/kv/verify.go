@@ -31,7 +31,7 @@ func (d *DB) Verify(ctx context.Context, pace func(ctx context.Context, n int64)
 	var o pebble.Options
 	o.EnsureDefaults() // The options set by Open do not affect reading.
 	for _, name := range tables {
-		err := d.verifyTable(name, o.MakeReaderOptions(), func(n int64) error { return pace(ctx, n) })
+		err := verifyTable(engineOf(d).disk, name, o.MakeReaderOptions(), func(n int64) error { return pace(ctx, n) })
 		corrupt := pebble.IsCorruptionError(err)
 		if errors.Is(err, fs.ErrNotExist) {
 			now, lerr := d.tables()
@@ -58,13 +58,13 @@ func (d *DB) Verify(ctx context.Context, pace func(ctx context.Context, n int64)
 func (d *DB) tables() (out []string, err error) {
 	h := d.pin()
 	defer h.release()
-	levels, err := d.p.SSTables()
+	levels, err := pebbleDB(d).SSTables()
 	if err != nil {
 		return nil, wrapCorruption(err)
 	}
 	for _, level := range levels {
 		for _, t := range level {
-			out = append(out, d.disk.PathJoin(d.dir, t.BackingSSTNum.String()+".sst"))
+			out = append(out, engineOf(d).disk.PathJoin(d.dir, t.BackingSSTNum.String()+".sst"))
 		}
 	}
 	return out, nil
@@ -72,8 +72,8 @@ func (d *DB) tables() (out []string, err error) {
 
 // verifyTable checks one table. Once opened, the table stays readable even if a compaction
 // removes it.
-func (d *DB) verifyTable(name string, o sstable.ReaderOptions, pace func(n int64) error) (err error) {
-	f, err := d.disk.Open(name)
+func verifyTable(d *disk, name string, o sstable.ReaderOptions, pace func(n int64) error) (err error) {
+	f, err := d.Open(name)
 	if err != nil {
 		return err
 	}

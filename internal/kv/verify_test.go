@@ -92,8 +92,8 @@ func TestVerifyDuringCompaction(t *testing.T) {
 			return nil
 		}
 		write("ka", "kz") // which overlaps both
-		err := d.p.Compact(ctx, []byte("a"), []byte("zz"), false)
-		d.p.TestOnlyWaitForCleaning()
+		err := pebbleDB(d).Compact(ctx, []byte("a"), []byte("zz"), false)
+		pebbleDB(d).TestOnlyWaitForCleaning()
 		return err
 	})
 	after := tableFiles(t, fs, "db")
