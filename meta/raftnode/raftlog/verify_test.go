@@ -213,7 +213,7 @@ func testSalvage(t *testing.T, corrupt func([]byte)) {
 	if err := errors.Join(ferr, lerr, terr); err != nil || first != 31 || last != 79 || term != 7 {
 		t.Errorf("entries %d to %d, term %d, %v; want 31 to 79, 7", first, last, term, err)
 	}
-	if quarantined, err := filepath.Glob(path + ".damaged-*"); err != nil || len(quarantined) != 1 {
+	if quarantined, err := filepath.Glob(path + ".damaged-*Z"); err != nil || len(quarantined) != 1 {
 		t.Errorf("found %d quarantined logs, want 1: %v", len(quarantined), err)
 	}
 }
