@@ -23,7 +23,7 @@ func TestHomeFromBeforeFirstReleaseIsLeftUntouched(t *testing.T) {
 	}
 
 	for _, command := range []string{
-		"daemon", "daemon --log-to-file", "up", "up --detach", "status", "doctor", "config", "machine join TOKEN", "recover --dry-run",
+		"daemon", "daemon --log-to-file", "status", "doctor", "config", "machine join TOKEN", "recover --dry-run",
 		"machine init", "backup recover /backup",
 	} {
 		var out bytes.Buffer
@@ -39,7 +39,7 @@ func TestHomeFromBeforeFirstReleaseIsLeftUntouched(t *testing.T) {
 		deps.Err = &out
 		code := cli.Main(t.Context(), deps, append(strings.Fields(command), "--home", home))
 		text := strings.Join(strings.Fields(out.String()), " ")
-		if code == 0 || !strings.Contains(text, "`lockstep migrate` of version 0.2.0") {
+		if code == 0 || !strings.Contains(text, "run `lockstep up`, which converts it") {
 			t.Errorf("%s: got exit code %d and %q, want advice on converting the home directory", command, code, text)
 		}
 

@@ -60,7 +60,11 @@ folder it is. Without a terminal, --join lists the choices instead.
 A missing PATH is created if its parent exists or it is under $HOME. On a
 terminal, you are asked first, unless it is named like the existing folder that
 --name selects. A directory that Lockstep may not write, such as a camera's card,
-needs --mode send.`,
+needs --mode send.
+
+A home directory from before version 0.2.0 is converted, with its history. If
+there are several machines, you are asked which one goes first, unless you give
+--first. Name the same one on all of them.`,
 		Example: `  lockstep up ~/notes
   lockstep up --join TOKEN --name notes ~/notes`,
 		Args: cobra.MaximumNArgs(1),
@@ -83,6 +87,7 @@ needs --mode send.`,
 	f.StringVar(&o.prefer, "prefer", "", "`SIDE` to keep if files differ: cluster, mine or both")
 	f.StringVar(&o.only, "only", "", "sync only paths that match `PATTERNS` (see \"folder set\")")
 	f.StringVar(&o.mode, "mode", "", "`DIRECTION` in which this machine syncs: both, send or receive (default: both)")
+	f.StringVar(&o.first, "first", "", "the `MACHINE` that goes first when homes from before version 0.2.0 are converted")
 	return cmd
 }
 
@@ -90,7 +95,7 @@ type upOptions struct {
 	node                        nodeOptions
 	log                         daemonOptions
 	token, folder, prefer, path string
-	only, mode                  string
+	only, mode, first           string
 	detach                      bool
 	server, serverGiven         bool
 }
@@ -145,6 +150,9 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 		}
 	}
 	if _, err := o.log.logger(io.Discard, node.DefaultSettings()); err != nil {
+		return err
+	}
+	if err := convertOldHome(ctx, a, home, o.first); err != nil {
 		return err
 	}
 	if err := node.CheckFormat(home); err != nil {

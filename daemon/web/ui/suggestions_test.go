@@ -25,7 +25,6 @@ var terminalOnly = map[string]string{
 	"lockstep up":             "the daemon is not running, or is not set up",
 	"lockstep service":        "the daemon is not running, or the system has no service manager that Lockstep knows",
 	"lockstep ui":             "the browser is not signed in",
-	"lockstep migrate":        "it belongs to an older version",
 	"lockstep backup recover": "it needs an empty home",
 	"lockstep --home":         "it runs a second daemon",
 

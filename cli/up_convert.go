@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/cli/output"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/node/legacy/format1"
+	"github.com/lockstep-sync/lockstep/internal/shell"
+)
+
+// convertOldHome converts a home directory from before version 0.2.0. first is the value of --first.
+func convertOldHome(ctx context.Context, a *app, home, first string) error {
+	if !format1.IsNeeded(home) {
+		return nil
+	}
+	fmt.Fprintf(a.out.Stderr, "converting %s, which is from before Lockstep 0.2.0\n", output.Printable(home))
+	res, err := format1.Convert(ctx, home, func(members []string) (string, error) { return chooseFirst(ctx, a, members, first) })
+	if notReady, ok := errors.AsType[*format1.NotReadyError](err); ok {
+		return api.Errorf(api.CodeFailed, "up: this machine cannot be converted yet, because %s; nothing was changed", notReady.Problem).
+			WithHint("with the version of Lockstep that last ran here, run the daemon, deal with what `lockstep status` reports, " +
+				"and stop it a minute after the last change; then run this command again")
+	}
+	if err != nil {
+		return fmt.Errorf("up: %w", err)
+	}
+	if res.OldStores != "" {
+		fmt.Fprintf(a.out.Stderr, "converted; the old metadata is in %s, which you can delete once all machines are in sync\n", output.Printable(res.OldStores))
+	}
+	if res.Rejoins {
+		fmt.Fprintf(a.out.Stderr, "this machine syncs again once %s is converted and running\n", res.First)
+	} else if res.First != "" {
+		fmt.Fprintf(a.out.Stderr, "on each of the other machines, run `%s`\n", shell.Commandf("lockstep up --first %s", res.First))
+	}
+	return nil
+}
+
+// chooseFirst returns the member that --first names, or else asks for one.
+func chooseFirst(ctx context.Context, a *app, members []string, first string) (_ string, err error) {
+	slices.Sort(members)
+	choices := strings.Join(members, ", ")
+	if first == "" && a.prompt.ShouldAsk() {
+		writeParagraph(a.prompt.Stderr, "One machine goes first, and the others then rejoin it with their files and changes. "+
+			"Choose one that all the others can reach. Give the same answer on every machine, or they will not sync with each other.")
+		if first, err = a.prompt.Ask(ctx, fmt.Sprintf("Which machine goes first (%s)?", choices)); err != nil {
+			return "", err
+		}
+	}
+	if slices.Contains(members, first) {
+		return first, nil
+	}
+	problem := "one machine must go first"
+	if first != "" {
+		problem = fmt.Sprintf("there is no machine %q", first)
+	}
+	return "", api.Errorf(api.CodeUsage, "%s, so this one was not converted", problem).
+		WithHint("run `lockstep up --first NAME` with the same NAME on every machine; choose one of %s that the others can reach", choices)
+}
