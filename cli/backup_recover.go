@@ -43,12 +43,25 @@ The backup keeps earlier snapshots for its machine's erase_delay, which is seven
 days by default. To get back what was purged or destroyed, use --list to see
 their times and --before to choose one.
 
-To test a recovery while the cluster still exists, use --read-only.`,
+To test a recovery while the cluster still exists, use --read-only.
+
+LOCATION can also be a backup file that version 0.4 or earlier wrote. That needs
+no recovery key, and is not continued, so add a new backup afterwards.`,
 		Example: `  lockstep backup recover /media/usb/backup --to ~/Sync
   lockstep backup recover s3://backups/lockstep --list
   lockstep backup recover s3://backups/lockstep --to ~/Sync --before 2d`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			o.Name = n.name
+			o.Listen = n.listen
+			o.Advertise = n.advertise
+			if file, isFile := backupFile(a.env, args[0]); isFile {
+				if err := refuseRepositoryFlags(cmd); err != nil {
+					return err
+				}
+				o.Backup.URL = file
+				return runBackupRecover(cmd.Context(), a, o)
+			}
 			o.Backup.URL = args[0]
 			if err := resolveLocation(a.env, &o.Backup); err != nil {
 				return err
@@ -66,9 +79,6 @@ To test a recovery while the cluster still exists, use --read-only.`,
 			if list {
 				return runSnapshotList(cmd.Context(), a, o.Backup)
 			}
-			o.Name = n.name
-			o.Listen = n.listen
-			o.Advertise = n.advertise
 			return runBackupRecover(cmd.Context(), a, o)
 		},
 	}
@@ -84,6 +94,22 @@ To test a recovery while the cluster still exists, use --read-only.`,
 	f.BoolVar(&list, "list", false, "only list the times of the backup's snapshots")
 	addLocationFlags(cmd, &o.Backup)
 	return cmd
+}
+
+// backupFile returns the absolute path of location, and whether that is a file.
+func backupFile(env *environment, location string) (string, bool) {
+	path, err := env.absolute(location)
+	return path, err == nil && node.IsBackupFile(path)
+}
+
+// refuseRepositoryFlags fails if cmd was given a flag that means nothing for a backup in one file.
+func refuseRepositoryFlags(cmd *cobra.Command) error {
+	for _, name := range []string{"list", "before", "key-file", "endpoint", "region", "ssh-key", "stays-attached"} {
+		if cmd.Flags().Changed(name) {
+			return badUsage("backup recover: --%s cannot be used with a file, which has one snapshot and needs no key or login", name)
+		}
+	}
+	return nil
 }
 
 func runSnapshotList(ctx context.Context, a *app, r api.BackupAddRequest) error {
@@ -122,7 +148,11 @@ func runBackupRecover(ctx context.Context, a *app, o node.RecoverOptions) (err e
 			return err
 		}
 	}
-	bar := a.out.StartProgress("downloading")
+	activity := "downloading"
+	if node.IsBackupFile(o.Backup.URL) {
+		activity = "reading"
+	}
+	bar := a.out.StartProgress(activity)
 	stop := sync.OnceFunc(bar.Stop)
 	defer stop()
 	o.Progress = func(done, total int64) { bar.Set(output.Position{Bytes: done, TotalBytes: total}) }

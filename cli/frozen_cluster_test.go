@@ -45,14 +45,19 @@ type oldCluster struct {
 	// ports has a listener for each address in the archive. It holds the port that replaces the address, until a daemon
 	// of this test needs that port.
 	ports map[string]net.Listener
+	// isFormat1 is true if the homes must be converted, which gives the revisions new hashes.
+	isFormat1 bool
 }
 
 func unpackOldCluster(t *testing.T, name string) oldCluster {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
-	c := oldCluster{t, dir, make(map[string]net.Listener)}
+	c := oldCluster{t, dir, make(map[string]net.Listener), name == "format-1"}
 	c.check(err)
 	c.extract(filepath.Join("testdata", "frozen", name+".tar.gz"))
 	c.relocate()
+	if c.isFormat1 {
+		c.prepareFormat1()
+	}
 	return c
 }
 

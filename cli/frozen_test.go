@@ -26,9 +26,10 @@ type frozenArchive struct {
 }
 
 var frozenArchives = []frozenArchive{
+	{name: "format-1", machines: []string{"a", "b"}, backups: []string{"file"}, tagged: 1},
 	{name: "0.2.0-stopped", machines: []string{"a", "b"}, tagged: 3},
-	{name: "0.2.0", machines: []string{"a", "b"}, backups: []string{"bucket"}, tagged: 2},
-	{name: "0.4.0", machines: []string{"a", "b", "c"}, backups: []string{"disk"}, tagged: 1, shares: true},
+	{name: "0.2.0", machines: []string{"a", "b"}, backups: []string{"file", "bucket"}, tagged: 2},
+	{name: "0.4.0", machines: []string{"a", "b", "c"}, backups: []string{"file", "disk"}, tagged: 1, shares: true},
 	{name: "0.4.0-upgrading", machines: []string{"a", "b"}, backups: []string{"disk"}, tagged: 1},
 	{name: "0.5.0", machines: []string{"a", "b"}, backups: []string{"disk"}, tagged: 1, shares: true, person: true},
 }
@@ -60,14 +61,20 @@ func (f frozenArchive) testHomes(t *testing.T) {
 	}
 	saved := c.tree("b/docs")
 
-	t.Log("history is readable without a quorum")
-	c.start("b")
-	f.checkHistory(c, "b", "log.json")
+	start := c.start
+	if c.isFormat1 { // A converted machine does nothing until it has rejoined the first.
+		start = func(name string) { c.up(name, "a") }
+		start("b")
+	} else {
+		t.Log("history is readable without a quorum")
+		start("b")
+		f.checkHistory(c, "b", "log.json")
+	}
 
 	t.Log("the log is applied, and the queued saves are committed")
 	others := slices.DeleteFunc(slices.Clone(f.machines), func(name string) bool { return name == "b" })
 	for _, name := range others {
-		c.start(name)
+		start(name)
 	}
 	c.waitForTree(saved, f.machines...)
 	for _, name := range others {
@@ -160,7 +167,13 @@ func (c oldCluster) checkList(name string, want []listed, args ...string) {
 	var got []listed
 	c.check(json.Unmarshal([]byte(c.eventually(name, append(args, "--json")...)), &got))
 	for _, entry := range want {
-		if !slices.Contains(got, entry) {
+		matches := func(other listed) bool {
+			if c.isFormat1 {
+				other.Hash = entry.Hash
+			}
+			return other == entry
+		}
+		if !slices.ContainsFunc(got, matches) {
 			c.t.Errorf("%v on %s lacks %+v: %+v", args, name, entry, got)
 		}
 	}

@@ -63,7 +63,9 @@ func recoverEmptyHome(ctx context.Context, a *app) error {
 	if o.Backup.URL == "" {
 		return notSetUp
 	}
-	if err := askAccess(ctx, a, &o.Backup); err != nil {
+	if file, isFile := backupFile(a.env, o.Backup.URL); isFile {
+		o.Backup.URL = file
+	} else if err := askAccess(ctx, a, &o.Backup); err != nil {
 		return err
 	}
 	if o.To, err = askLocation(ctx, a, "Directory for the folders (leave empty to put each where it was):"); err != nil {

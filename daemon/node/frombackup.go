@@ -39,7 +39,7 @@ func (b *backupRecovery) start(ctx context.Context, h home.Dir, r api.SetUpRecov
 	}
 	b.set(api.SetUpProgress{Running: true})
 	b.running.Go(func() {
-		res, err := recovery.Recover(ctx, options)
+		res, err := Recover(ctx, options)
 		_, loadErr := h.LoadConfig()
 		hasNode := loadErr == nil
 		if err != nil && !hasNode {

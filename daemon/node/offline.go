@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/node/legacy/archive"
 	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/recovery"
 )
@@ -24,8 +25,14 @@ func SnapshotTimes(ctx context.Context, r api.BackupAddRequest) ([]time.Time, er
 	return recovery.SnapshotTimes(ctx, r)
 }
 
-// Recover creates a node from a backup. See [recovery.Recover].
+// IsBackupFile reports whether the location of a backup is a file, as versions up to 0.4 wrote them.
+func IsBackupFile(location string) bool { return archive.Is(location) }
+
+// Recover creates a node from a backup, which may be a file. See [recovery.Recover].
 func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
+	if archive.Is(o.Backup.URL) {
+		o.File = archive.File(o.Backup.URL)
+	}
 	return recovery.Recover(ctx, o)
 }
 

@@ -18,7 +18,7 @@ const lostNote = "lost remotes"
 type Lost struct {
 	api.LostBackup
 	WriterID id.Node `json:"writer_id"`
-	// Restored is true if version 0.4 restored this node from the writer's archive, and false if it recovered the cluster.
+	// Restored is true if this node was restored from an archive, and false if it recovered the cluster.
 	Restored bool `json:"restored,omitempty"`
 }
 

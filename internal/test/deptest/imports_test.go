@@ -13,8 +13,10 @@ type rule struct {
 	except []string // packages within prefix to which the rule does not apply
 	forbid []string // package prefixes, of this module or of others
 	allow  []string // exceptions to forbid
-	tests  bool     // whether the rule also applies to test files
-	reason string
+	// entrances lists the files to which the rule does not apply.
+	entrances []string
+	tests     bool // whether the rule also applies to test files
+	reason    string
 }
 
 // testSupport lists the packages that exist for tests and benchmarks.
@@ -34,6 +36,9 @@ var layers = []rule{
 	{prefix: "", except: []string{"daemon/node", "internal/sqlite/dbcheck"},
 		forbid: []string{"internal/sqlite/dbcheck", "github.com/ncruces/go-sqlite3"},
 		reason: "SQLite slows down every test binary that links it, so daemon/node passes the check down"},
+	{prefix: "", except: []string{"daemon/node/legacy"}, forbid: []string{"daemon/node/legacy"},
+		entrances: []string{"cli/up_convert.go", "daemon/node/offline.go"},
+		reason:    "old formats are converted when they are opened, and no other code knows of them"},
 	{prefix: "meta", tests: true, forbid: []string{"chunks", "watcher", "daemon", "cli"},
 		reason: "replicated metadata is independent of file content and local state"},
 	{prefix: "meta/raftnode/raftlog", forbid: []string{"meta"},
@@ -121,6 +126,9 @@ func TestImports(t *testing.T) {
 	for _, r := range slices.Concat(layers, pure) {
 		for _, s := range sources(t) {
 			if s.test && !r.tests || !within(s.pkg, r.prefix) || withinAny(s.pkg, r.except) {
+				continue
+			}
+			if slices.Contains(r.entrances, s.path) {
 				continue
 			}
 			for _, imp := range s.imports {

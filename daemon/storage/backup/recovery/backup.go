@@ -29,6 +29,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/fileops"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/internal/spelling/offer"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -44,6 +45,8 @@ type RecoverOptions struct {
 	Home string
 	// Backup has the backup's location, credentials and recovery key. Its name is ignored.
 	Backup api.BackupAddRequest
+	// File, if it is not nil, reads the backup at Backup.URL in place of a repository. It needs no key, and Before is ignored.
+	File File
 	// Name, Listen and Advertise are as for a new node, but Name defaults to that of the backup's writer.
 	Name, Listen, Advertise string
 	// To is the absolute path of the directory that gets one subdirectory per folder. If it is
@@ -205,10 +208,7 @@ func (r *restoreJob) stage(ctx context.Context, s *staging) (err error) {
 			err = errors.Join(os.MkdirAll(dir, 0o700), fileops.Rename(access.Dir, filepath.Join(dir, repo.Owner().ID.String())))
 		}
 	}()
-	ident, err := transport.NewIdentity()
-	if err == nil {
-		err = transport.SaveIdentity(s.path("identity"), ident)
-	}
+	ident, err := s.newIdentity()
 	if err != nil {
 		return err
 	}
@@ -245,6 +245,11 @@ func (r *restoreJob) stage(ctx context.Context, s *staging) (err error) {
 	if err != nil {
 		return err
 	}
+	return r.saveFolders()
+}
+
+// saveFolders records the folders that the daemon is to add, and the result for an attempt that continues this one.
+func (r *restoreJob) saveFolders() error {
 	for _, f := range r.folders { // The daemon takes this subdirectory as proof that the disk is mounted.
 		if err := os.MkdirAll(filepath.Join(f.Root, id.ReservedName), 0o700); err != nil {
 			return err
@@ -253,11 +258,10 @@ func (r *restoreJob) stage(ctx context.Context, s *staging) (err error) {
 	if err := mappings.SavePending(r.home, r.folders); err != nil {
 		return err
 	}
-	return home.WriteJSON(r.home.Path(home.BackupRecoveryFile), recoveryNote{config.URL, storedResult(r.result)})
+	return home.WriteJSON(r.home.Path(home.BackupRecoveryFile), recoveryNote{backup.NewConfig(r.opts.Backup).URL, storedResult(r.result)})
 }
 
-// loadMetadata loads a snapshot and returns the writer's folder paths. The backup has no
-// member's private key, so the new node is added as a member under ident.
+// loadMetadata loads a snapshot and returns the writer's folder paths. It adds the new node as a member under ident.
 func (r *restoreJob) loadMetadata(ctx context.Context, repo *repository.Repository, st *store.Store, ident *transport.Identity) (map[string]string, error) {
 	db, release := st.Acquire()
 	defer release()
@@ -269,19 +273,24 @@ func (r *restoreJob) loadMetadata(ctx context.Context, repo *repository.Reposito
 	r.level = snapshot.Level
 	r.result.Created = snapshot.Created
 	r.result.Node = snapshot.Node
-	r.result.SoleMember = true
 	r.result.Outdated = snapshot.Outdated
 	r.newest = snapshot.Newest
 	r.result.Corruption = append(r.result.Corruption, snapshot.Skipped[:min(len(snapshot.Skipped), maxLostNamed)]...)
+	return snapshot.Paths, r.addSelf(db, ident)
+}
+
+// addSelf adds the new node to the metadata in db, as a member under ident.
+func (r *restoreJob) addSelf(db *kv.DB, ident *transport.Identity) error {
 	c, err := r.config()
 	if err != nil {
-		return nil, err
+		return err
 	}
+	r.result.SoleMember = true
 	r.self = command.NodeRecord{
 		ID: ident.ID(), Name: c.Name, Address: c.Advertise, Added: time.Now(),
 		AdmittedBy: ident.ID(), Signature: join.SignAdmission(ident, r.cluster, ident.ID()),
 	}
-	return snapshot.Paths, meta.AddSuccessor(db, r.self)
+	return meta.AddSuccessor(db, r.self)
 }
 
 // planContent decides which folders stay in the backup. Those are the ones of which it was the only keeper, and which its
@@ -344,6 +353,9 @@ func (r *restoreJob) createRoot(f meta.Folder, former string) (string, error) {
 	root, mkdir := former, os.Mkdir
 	if r.opts.To != "" {
 		name := offer.Directory(f.Name, f.Directory(), spelling.Title(f.Name, filepath.Base(former)))
+		if !filepath.IsLocal(name) {
+			return "", fmt.Errorf("%q is not a name for a directory", name)
+		}
 		root, mkdir = filepath.Join(r.opts.To, offer.Free(name, r.hasRootNamed)), os.MkdirAll
 	}
 	if !filepath.IsAbs(root) {
@@ -374,16 +386,24 @@ func (r *restoreJob) hasRootNamed(name string) bool {
 
 // checkTakeOver fails if a member of the cluster answers or the backup cannot be written.
 func (r *restoreJob) checkTakeOver(ctx context.Context, v *meta.View, access repository.Options, owner repository.Owner, ident *transport.Identity) error {
+	if err := r.checkClusterIsGone(ctx, v, ident); err != nil {
+		return err
+	}
+	_, err := repository.Claim(ctx, access, owner) // Rewriting the same owner only tests write access.
+	return err
+}
+
+// checkClusterIsGone fails if a member of the cluster answers.
+func (r *restoreJob) checkClusterIsGone(ctx context.Context, v *meta.View, ident *transport.Identity) error {
 	nodes, err := v.Members().All()
 	if err != nil {
 		return err
 	}
 	others := slices.DeleteFunc(nodes, func(n command.NodeRecord) bool { return n.ID == ident.ID() })
-	if names := reachable(ctx, ident, owner.Cluster, others); len(names) > 0 {
+	if names := reachable(ctx, ident, r.cluster, others); len(names) > 0 {
 		return reason.Errorf(reason.RecoverClusterExists(), "some of your machines still work (%s)", strings.Join(names, ", "))
 	}
-	_, err = repository.Claim(ctx, access, owner) // Rewriting the same owner only tests write access.
-	return err
+	return nil
 }
 
 // probeTimeout is how long a recovery waits for former members to answer.

@@ -1,5 +1,5 @@
 // Package recovery builds a new node from a backup, for when all machines of a cluster are lost. It reads the
-// repository (see package repository) that package backup has kept up to date.
+// repository (see package repository) that package backup has kept up to date, or a [File].
 //
 // A backup has the cluster's metadata and the content of every version, but no member's key, Raft state or local
 // store. The recovered node gets a new key, and becomes the only member.

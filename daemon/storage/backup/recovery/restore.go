@@ -85,6 +85,13 @@ func (r *restoreJob) build(ctx context.Context) (err error) {
 	if _, err := r.home.NewConfig(r.opts.Name, r.opts.Listen, r.opts.Advertise); err != nil {
 		return err
 	}
+	stage := r.stage
+	if r.opts.File != nil {
+		stage = r.stageFile
+		if err := r.checkFile(ctx); err != nil {
+			return err
+		}
+	}
 	release, err := startRestore(r.home, r.opts.Locked)
 	if err != nil {
 		return err
@@ -107,7 +114,7 @@ func (r *restoreJob) build(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		if err := r.stage(ctx, b); err != nil {
+		if err := stage(ctx, b); err != nil {
 			_ = b.close() // The first error says more.
 			return err
 		}

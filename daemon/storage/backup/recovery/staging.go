@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	conf "github.com/lockstep-sync/lockstep/daemon/home/config"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -67,6 +68,15 @@ func (s *staging) openDownloads() error {
 }
 
 func (s *staging) path(name string) string { return filepath.Join(s.job.home.RestoreDir(), name) }
+
+// newIdentity creates and saves the key of the new node.
+func (s *staging) newIdentity() (*transport.Identity, error) {
+	ident, err := transport.NewIdentity()
+	if err != nil {
+		return nil, err
+	}
+	return ident, transport.SaveIdentity(s.path("identity"), ident)
+}
 
 // indexDir returns the directory for the index of a backup's packs. The next attempt may use another backup, even one
 // at the same path, so the name also depends on the key.

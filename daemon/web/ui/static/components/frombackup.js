@@ -9,13 +9,13 @@ import { InviteDialog } from "../pages/machines.js";
 import { Button, Dialog, openDialog } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
 import { Notice } from "./basic.js";
-import { explain, explained, RecoveryKeyField, useLocation } from "./location.js";
+import { explain, explained, RecoveryKeyField, recoveryKinds, useLocation } from "./location.js";
 import { useNewDirectory } from "./newdirectory.js";
 import { ResumeShares } from "./recover.js";
 
 /** useBackupRecovery returns the fields for the set-up form, and the steps of its action. */
 export function useBackupRecovery() {
-  const place = useLocation();
+  const place = useLocation("", recoveryKinds);
   const [key, setKey] = useState("");
   const [suggested] = useState(site.value.files ?? proposedDirectory("Sync"));
   const [to, setTo] = useState(suggested);
@@ -59,12 +59,12 @@ export function useBackupRecovery() {
     }
   }
 
+  const keyField = html`<${RecoveryKeyField} value=${key} onValue=${setKey} />`;
   const fields = html`<p>
       Use this if all your machines are gone. If one still works, choose <b>Carry on without…</b> on its Home, and then
       invite this machine from there.
     </p>
-    ${place.fields}
-    <${RecoveryKeyField} value=${key} onValue=${setKey} />
+    ${place.fields} ${place.kind !== "file" && keyField}
     <${DirectoryField}
       label="Put the folders in"
       placeholder="Where they were"
@@ -117,7 +117,7 @@ export function FromBackupDialog(recovered) {
     <p>Your folders are coming back as they were on ${dateTime(saved)}, with their history.</p>
     ${outdated && html`<${Notice} tone="warn">Later changes are lost, because the backup's newest copy is damaged.<//>`}
     ${incomplete > 0 && losses} ${places} ${kept} ${left}
-    <p>This machine continues the backup.</p>
+    ${status?.remotes && html`<p>This machine continues the backup.</p>`}
     <${ResumeShares} formerURL=${recovered.public_url} next=${() => openDialog(FromBackupDialog, recovered)} />
     <p>For each of your other machines, make an invite here. On its Home, choose <b>Join again</b> and paste it.</p>
     ${status && html`<div class="inline"><${Button} icon="plus" action=${invite}>Invite a machine<//></div>`}

@@ -7,6 +7,8 @@ import { Checkbox, Field, Notice } from "./basic.js";
 import { Command } from "./command.js";
 
 const kinds = { disk: "On a disk", sftp: "On an SFTP server", bucket: "In an S3 bucket" };
+// A file is never written to, so only a recovery offers it.
+export const recoveryKinds = { ...kinds, file: "In a file, from version 0.4 or earlier" };
 
 function exampleDisk() {
   if (inContainer()) return "/backup";
@@ -16,6 +18,7 @@ function exampleDisk() {
 const blank = {
   kind: "disk",
   directory: "",
+  file: "",
   server: "",
   user: "",
   path: "lockstep",
@@ -32,8 +35,9 @@ const blank = {
  * urlOf writes a location in the daemon's form.
  * @param {Answers} answers
  */
-function urlOf({ kind, directory, server, user, path, bucket }) {
+function urlOf({ kind, directory, file, server, user, path, bucket }) {
   if (kind === "disk") return directory;
+  if (kind === "file") return file;
   if (kind === "bucket") return `s3://${bucket.replace(/^s3:\/\//, "")}`;
   const fullPath = path.startsWith("/") ? path : `/~/${path.replace(/^~\//, "")}`;
   return `sftp://${user}@${server}${fullPath}`;
@@ -55,8 +59,9 @@ export function answersFor(url) {
 /**
  * useLocation returns the fields for a form. Its action calls locate, which returns null if it has added questions
  * that the user must answer first.
+ * @param {Record<string, string>} offered the labels of the kinds of location
  */
-export function useLocation(initialURL = "") {
+export function useLocation(initialURL = "", offered = kinds) {
   const [typed, setTyped] = useState(answersFor(initialURL));
   const [checked, setChecked] = useState(/** @type {(Api.BackupSSHResult & {url: string}) | null} */ (null));
   const [trusted, setTrusted] = useState(false);
@@ -68,7 +73,7 @@ export function useLocation(initialURL = "") {
   /** @returns {Promise<Partial<Api.BackupAddRequest> | null>} */
   async function locate() {
     const { kind, endpoint, region, access_key, secret_key } = answers;
-    if (kind === "disk") return { url };
+    if (kind === "disk" || kind === "file") return { url };
     if (kind === "bucket") return { url, endpoint, region, access_key, secret_key };
     if (ssh) return { url, ssh_key: ssh.ssh_key, host_key: trusted ? ssh.host_key : "" };
     const needs = await call("remote/ssh", { url });
@@ -88,6 +93,7 @@ export function useLocation(initialURL = "") {
     help="The disk must be plugged into this machine${inContainer() ? ", and be a volume of the container" : ""}."
     ...${bind("directory")}
   />`;
+  const file = html`<${Field} label="Path of the file" required ...${bind("file")} />`;
   const changed = html`<${Notice} tone="bad" role="alert">
     <strong>This server's host key has changed. Someone may be posing as the server.</strong>
     <p>Go on only if its owner tells you that they have replaced the key. The one that you confirmed earlier was:</p>
@@ -109,8 +115,8 @@ export function useLocation(initialURL = "") {
     <${Field} label="Region" placeholder="Detected" ...${bind("region")} />
     <${Field} label="Access key ID" ...${bind("access_key")} />
     <${Field} label="Secret access key" type="password" ...${bind("secret_key")} />`;
-  const fields = html`<${Field} label="Where is the backup?" options=${kinds} ...${bind("kind")} />
-    ${{ disk, sftp, bucket }[answers.kind]}`;
+  const fields = html`<${Field} label="Where is the backup?" options=${offered} ...${bind("kind")} />
+    ${{ disk, file, sftp, bucket }[answers.kind]}`;
   return { kind: answers.kind, fields, locate };
 }
 
