@@ -1007,13 +1007,6 @@ components:
     ConfigResult:
       additionalProperties: false
       properties:
-        after_upgrade:
-          items:
-            type: string
-          type:
-            - array
-            - "null"
-          x-omitempty: true
         values:
           anyOf:
             - additionalProperties:
@@ -3963,9 +3956,6 @@ components:
           type: number
         version:
           type: string
-        webdav:
-          $ref: "#/components/schemas/WebDAVStatus"
-          x-omitempty: true
       type: object
     NotApplied:
       additionalProperties: false
@@ -7503,20 +7493,6 @@ components:
             - type: "null"
         notice:
           type: string
-      type: object
-    WebDAVStatus:
-      additionalProperties: false
-      properties:
-        listen:
-          type: string
-        message:
-          type: string
-        problem:
-          $ref: "#/components/schemas/Reason"
-          x-omitempty: true
-        url:
-          type: string
-          x-omitempty: true
       type: object
     WithFile:
       additionalProperties: false

@@ -62,9 +62,9 @@ function Cards({ loaded }) {
     </div>
   <//>`;
   return html`<div class="columns">
-      ${!inContainer() && general}
-      <${Card} title="Bandwidth"><${Limits} ...${editor} /><//>
-    </div>`;
+    ${!inContainer() && general}
+    <${Card} title="Bandwidth"><${Limits} ...${editor} /><//>
+  </div>`;
 }
 
 /**
