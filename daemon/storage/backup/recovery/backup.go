@@ -417,7 +417,9 @@ func reachable(ctx context.Context, ident *transport.Identity, cluster id.Cluste
 	var wg sync.WaitGroup
 	for _, m := range members {
 		wg.Go(func() {
-			if _, err := join.QueryStatus(ctx, ident, cluster, join.Member{ID: m.ID, Addresses: []string{m.Address}}); err != nil {
+			_, err := join.QueryStatus(ctx, ident, cluster, join.Member{ID: m.ID, Addresses: []string{m.Address}})
+			_, hasOtherRelease := errors.AsType[*transport.LevelError](err) // The member has proven its identity.
+			if err != nil && !hasOtherRelease {
 				return
 			}
 			mu.Lock()

@@ -113,11 +113,11 @@ func (s *staging) noteLostBackups(v *meta.View) error {
 	}
 	var lost []backup.Lost
 	err = eachFolder(v, func(f meta.Folder, _ meta.Commit) error {
-		replication, err := v.Keepers(f.ID).Replication()
+		keepers, err := v.Keepers(f.ID).All()
 		if err != nil {
 			return err
 		}
-		for _, k := range replication.Keepers {
+		for _, k := range keepers {
 			l := backup.Lost{LostBackup: api.LostBackup{Name: k.Name, Writer: names[k.Writer]}, WriterID: k.Writer, Restored: true}
 			if k.IsBackup() && !slices.Contains(lost, l) {
 				lost = append(lost, l)
