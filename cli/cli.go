@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -93,6 +94,10 @@ func (a *app) start() {
 func Main(ctx context.Context, d Deps, args []string) int {
 	a := newApp(d)
 	root := newRootCommand(a)
+	// Adding the completions takes longer than building the commands, and only a shell's request needs them.
+	if slices.Contains(args, cobra.ShellCompRequestCmd) || slices.Contains(args, cobra.ShellCompNoDescRequestCmd) {
+		a.complete.addTo(root)
+	}
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
 	a.out.FlushNotices()
@@ -164,7 +169,6 @@ change becomes a numbered revision that you can look at or take back.
 	root.AddCommand(newDebugCommand(a), newShareProcessCommand(a), newManCommand(a), newRevisionsTopic())
 	root.AddCommand(newFileManagerCommand(a))
 
-	a.complete.addTo(root)
 	patchBashCompletion(root)
 	improveArgErrors(root)
 	addHelp(root)

@@ -21,6 +21,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	testutil.ShareMemory()
 	testscript.Main(m, map[string]func(){
 		"lockstep": func() {
 			os.Exit(Main(SignalContext(), System(), os.Args[1:]))

@@ -61,7 +61,7 @@ func (c Config) Advertised() []string { return append([]string{c.Advertise}, c.A
 // ErrNoNode means that the home directory has not been initialized.
 var ErrNoNode = errors.New("home directory is not initialized")
 
-// ErrOldFormat means that the home directory is from before version 0.2.0, and cannot be used.
+// ErrOldFormat means that the home directory is from before version 0.2.0, and must be converted first.
 var ErrOldFormat = errors.New("home directory is from before Lockstep 0.2.0")
 
 // ErrNewFormat means that the home directory has a level that this program does not support.

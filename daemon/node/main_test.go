@@ -9,5 +9,6 @@ import (
 func TestMain(m *testing.M) {
 	testutil.DefaultToSmokeTests(
 		"^(TestNodeRuns|TestEveryOperationHasAHandler|TestFolderOperations|TestGuestSyncsAndStopsWhenRevoked)$")
+	testutil.ShareMemory()
 	m.Run()
 }

@@ -206,15 +206,19 @@ func (s *syncedTree) rebind(rebind reconcile.Rebind) {
 
 // paths returns the records by path. It has fewer than there are records if the tree is invalid.
 func (s *syncedTree) paths() map[id.Path]reconcile.Record {
-	paths, seen := map[id.Path]reconcile.Record{}, map[entry.ID]bool{}
+	paths, seen := make(map[id.Path]reconcile.Record, len(s.records)), make(map[entry.ID]bool, len(s.records))
 	var walk func(entry.ID, id.Path)
 	walk = func(dir entry.ID, p id.Path) {
-		for r := range s.Children(dir) {
-			if seen[r.ID] {
+		for i := range s.records {
+			r := &s.records[i]
+			if r.Parent != dir || seen[r.ID] {
 				continue
 			}
-			if seen[r.ID], paths[p.Join(r.Name)] = true, r; r.Kind == entry.Dir {
-				walk(r.ID, p.Join(r.Name))
+			path := p.Join(r.Name)
+			seen[r.ID] = true
+			paths[path] = *r
+			if r.Kind == entry.Dir {
+				walk(r.ID, path)
 			}
 		}
 	}

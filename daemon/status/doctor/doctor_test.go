@@ -125,7 +125,7 @@ func TestFindings(t *testing.T) {
 		}, problem, "docs", "Controlled folder access"},
 		{"home", "none", func(f *Facts) { f.Home.Missing = true }, problem, "", "lockstep up PATH"},
 		{"home", "unreadable", func(f *Facts) { f.Home.Err = broken }, problem, "", "the user who owns /home/u/ls"},
-		{"home", "old format", func(f *Facts) { f.Home.Err = home.ErrOldFormat }, problem, "", "convert it"},
+		{"home", "old format", func(f *Facts) { f.Home.Err = home.ErrOldFormat }, problem, "", "`lockstep up`, which converts it"},
 		{"home", "open", func(f *Facts) { f.Home.Exposed = true }, problem, "", "chmod 700 /home/u/ls"},
 		{"home", "network", func(f *Facts) { f.Home.Disk.Type, f.Home.Disk.Network = "nfs4", true }, note, "", "nfs4"},
 		{"home", "full", func(f *Facts) { f.Home.Disk.Free = 20 << 20 }, problem, "", "20 MiB is free"},

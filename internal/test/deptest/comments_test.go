@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	_ "github.com/lockstep-sync/lockstep/internal/test/testutil" // for its faster defaults
 )
 
 // foreignNames look like citations of Go code, but name something outside this module. Names that the code uses,

@@ -2,12 +2,10 @@ package e2e
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -26,12 +24,6 @@ var binary string
 
 func TestMain(m *testing.M) {
 	testutil.DefaultToSmokeTests("^(TestUpAndJoin|TestSyncFileTypesAndAttributes|TestResolveConflicts|TestUndo)$")
-	if f := flag.Lookup("test.parallel"); f.Value.String() == f.DefValue {
-		// The tests spend much of their time waiting for elections and timeouts.
-		if err := flag.Set(f.Name, strconv.Itoa(2*runtime.GOMAXPROCS(0))); err != nil {
-			panic(err)
-		}
-	}
 	os.Setenv("LOCKSTEP_NOTIFICATIONS", "off") // for daemons that the harness does not start
 	os.Exit(func() int {
 		if binary = os.Getenv("LOCKSTEP_BINARY"); binary != "" {
@@ -44,7 +36,7 @@ func TestMain(m *testing.M) {
 		}
 		defer os.RemoveAll(dir)
 		binary = filepath.Join(dir, "lockstep")
-		build := exec.Command("go", "build", "-o", binary, "../../../cli/lockstep")
+		build := exec.Command("go", "build", "-ldflags=-s -w", "-o", binary, "../../../cli/lockstep")
 		build.Env = append(os.Environ(), "CGO_ENABLED=0") // Link statically so that injected read errors cannot hit the dynamic loader.
 		if out, err := build.CombinedOutput(); err != nil {
 			fmt.Fprintf(os.Stderr, "build lockstep: %v\n%s", err, out)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -40,11 +39,6 @@ func TestMain(m *testing.M) {
 	_, cerr := body.Command()
 	if err := errors.Join(err, berr, cerr); err != nil {
 		panic(err)
-	}
-	// Scenarios allocate a lot and retain little. At the default setting, GC takes a tenth of
-	// the run time.
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(400)
 	}
 	// Show each goroutine's seed label in tracebacks.
 	if err := os.Setenv("GODEBUG", strings.TrimPrefix(os.Getenv("GODEBUG")+",tracebacklabels=1", ",")); err != nil {
