@@ -15,6 +15,9 @@ const (
 	maxFormerWeight = 8 << 20
 )
 
+// everything stands in for former rules that cannot be kept. It costs the user questions, but sends nothing.
+var everything = Parse([]byte("*"))
+
 // heldRule is the match of every held path.
 var heldRule = &Rule{Text: "held until you send it or keep it private"}
 
@@ -67,15 +70,23 @@ func (s *Set) KeepFormer(more Former) {
 		return
 	}
 	former := Former{}
+	maps.Copy(former, s.holds.former)
 	weight := 0
-	for _, source := range []Former{s.holds.former, more} {
-		for dir, files := range source {
-			for _, rules := range files {
-				if weight+rules.weight <= maxFormerWeight {
-					former.Add(dir, rules)
-					weight += rules.weight
-				}
+	for _, files := range former {
+		for _, rules := range files {
+			weight += rules.weight
+		}
+	}
+	for dir, files := range more {
+		for _, rules := range files {
+			if slices.ContainsFunc(former[dir], rules.equals) {
+				continue
 			}
+			if weight+rules.weight > maxFormerWeight {
+				rules = everything
+			}
+			former.Add(dir, rules)
+			weight += rules.weight
 		}
 	}
 	s.holds.former = former
@@ -177,7 +188,7 @@ func (m Match) ByName(p id.Path, dir bool) *Rules {
 	}
 	rules := Parse([]byte(text + "\r\n"))
 	if rules.last(p.Base(), 0, dir) == nil { // The rule matched a directory above p.
-		return Parse([]byte("*"))
+		return everything
 	}
 	return rules
 }
