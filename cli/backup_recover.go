@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -72,6 +74,9 @@ no recovery key, and is not continued, so add a new backup afterwards.`,
 			if list && before != "" {
 				return badUsage("backup recover: use either --list or --before")
 			}
+			if err := checkExists(o.Backup.URL); err != nil {
+				return err
+			}
 			readAWSEnvironment(a.env, &o.Backup)
 			if o.Backup.Key, err = recoveryKey(cmd.Context(), a, keyFile); err != nil {
 				return err
@@ -100,6 +105,14 @@ no recovery key, and is not continued, so add a new backup afterwards.`,
 func backupFile(env *environment, location string) (string, bool) {
 	path, err := env.absolute(location)
 	return path, err == nil && node.IsBackupFile(path)
+}
+
+// checkExists fails for a path at which there is nothing, so that a mistyped file is not asked for a recovery key.
+func checkExists(location string) error {
+	if _, err := os.Stat(location); filepath.IsAbs(location) && errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("there is no backup at %s; check the path, and that its disk is plugged in", output.Printable(location))
+	}
+	return nil
 }
 
 // refuseRepositoryFlags fails if cmd was given a flag that means nothing for a backup in one file.

@@ -41,7 +41,7 @@ func runJoinExisting(ctx context.Context, a *app, home, token string, o nodeOpti
 			Join api.JoinResult `json:"join"`
 		}{home, res})
 	}
-	next := "lockstep service daemon"
+	next := "lockstep up --detach"
 	if running {
 		next = "lockstep status"
 	}

@@ -24,7 +24,7 @@ func TestHomeFromBeforeFirstReleaseIsLeftUntouched(t *testing.T) {
 
 	for _, command := range []string{
 		"daemon", "daemon --log-to-file", "status", "doctor", "config", "machine join TOKEN", "recover --dry-run",
-		"machine init", "backup recover /backup",
+		"machine init", "backup recover /",
 	} {
 		var out bytes.Buffer
 		deps := cli.System()

@@ -125,7 +125,7 @@ func printNodeCreated(out *output.Printer, home, what string) error {
 			Home string `json:"home"`
 		}{home})
 	}
-	_, err := fmt.Fprintf(out.Stdout, "%s (home directory: %s)\nnext: run `lockstep service daemon`, then `lockstep folder add PATH`\n", what, home)
+	_, err := fmt.Fprintf(out.Stdout, "%s (home directory: %s)\nnext: run `lockstep up --detach PATH`, or `lockstep service install` and then `lockstep folder add PATH`\n", what, home)
 	return err
 }
 

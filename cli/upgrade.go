@@ -20,7 +20,7 @@ new versions keep syncing, and "lockstep status" shows which machine runs which.
 
 A week after the last machine has the new version, the upgrade finishes by
 itself. Until then, features that older versions would not understand are off,
-and you can reinstall the previous version.`,
+and you can reinstall version 0.5.0.`,
 	}
 	var r api.UpgradeFinishRequest
 	finish := &cobra.Command{

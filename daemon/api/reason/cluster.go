@@ -299,9 +299,9 @@ var (
 	// count: days left.
 	UpgradeGracePeriod = define1("upgrade_grace_period", count, Message{
 		Text: "all machines are upgraded; new features start in about {count} days, " +
-			"and until then you can go back to the previous version",
+			"and until then you can go back to version 0.5.0",
 		Singular: "all machines are upgraded; new features start within a day, " +
-			"and until then you can go back to the previous version",
+			"and until then you can go back to version 0.5.0",
 		Advice: "to start them now, run `lockstep machine upgrade finish`",
 	})
 	UpgradeLeftOut = define1("upgrade_left_out", nodes, Message{
