@@ -6,7 +6,9 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -97,6 +99,88 @@ func TestInterruptedConversionIsRepeated(t *testing.T) {
 	c.checkVersion("a", "docs:letters/letter@8", "queued, then replaced\n")
 	if diff := harness.Diff(oldStore, c.tree("b/home/format-1/meta")); len(diff) > 0 {
 		t.Errorf("the old metadata was not kept: %s", harness.Summary(diff))
+	}
+}
+
+func TestChangesBeforeConversionSync(t *testing.T) {
+	t.Parallel()
+	c := unpackFormat1(t)
+	write := func(path, content string) { c.check(os.WriteFile(c.path(path), []byte(content), 0o644)) }
+	c.check(os.Remove(c.path("a/docs/last")))
+	write("a/docs/shared", "base\n")         // It had this content earlier.
+	write("a/docs/obsolete", "obsolete\n")   // It was deleted with this content.
+	write("a/docs/letters/letter", "on a\n") // This conflicts with the saves in b's queue.
+	c.check(os.Rename(c.path("b/docs/large"), c.path("b/docs/renamed")))
+	c.check(os.Remove(c.path("b/docs/new"))) // Its creation is still queued.
+	write("b/docs/shared (conflict b r6)", "on b\n")
+	write("b/docs/done", "")
+
+	c.up("a", "a")
+	c.eventually("a", "wait")
+	c.up("b", "a")
+	c.waitForFile("a", "done", "")
+	c.eventually("b", "wait", "--all")
+	c.waitForTree(c.tree("a/docs"), "a", "b")
+
+	want := []string{"done", "letters", "obsolete", "renamed", "shared", "shared (conflict b r6)"}
+	var got []string
+	for _, path := range c.glob("b/docs/[^.]*") {
+		got = append(got, filepath.Base(path))
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got the files %q, want %q", got, want)
+	}
+	c.checkVersion("b", "docs:shared@head", "base\n")
+	c.checkVersion("b", "docs:shared (conflict b r6)@head", "on b\n")
+	c.checkVersion("b", "docs:letters/letter@head", "on a\n")
+	copies := c.glob("b/docs/letters/letter (conflict*")
+	if len(copies) != 1 || string(c.read(copies[0])) != "queued last\n" {
+		t.Errorf("got the conflict copies %q, want one with b's last save", copies)
+	}
+}
+
+func TestEmptiedDirectoryDeletesNothingAfterConversion(t *testing.T) {
+	t.Parallel()
+	c := unpackFormat1(t)
+	saved := c.tree("b/docs")
+	for _, path := range c.glob("a/docs/[^.]*") {
+		c.check(os.RemoveAll(path))
+	}
+	c.up("a", "a")
+	c.up("b", "a")
+	c.waitForTree(saved, "a", "b")
+}
+
+func TestDamagedHomeIsNotConverted(t *testing.T) {
+	t.Parallel()
+	corrupt := func(path string) error { return os.WriteFile(path, []byte("junk"), 0o600) }
+	for _, damage := range []struct {
+		pattern string
+		apply   func(string) error
+	}{
+		{"folders.json", corrupt},
+		{"folders.json", os.Remove},
+		{"local", os.RemoveAll},
+		{"local/*", os.Remove},
+		{"meta", os.RemoveAll},
+		{"meta/*/*.sst", corrupt},
+	} {
+		c := unpackFormat1(t)
+		for _, path := range c.glob("b/home/" + damage.pattern) {
+			c.check(damage.apply(path))
+		}
+		// A conversion that succeeds would run the daemon. The token is refused before that.
+		c.refuses("from a backup", "b", "up", "--first", "a", "--join", "junk")
+	}
+}
+
+func TestFirstWithoutEffectIsReported(t *testing.T) {
+	t.Parallel()
+	c := unpackFormat1(t)
+	c.up("b", "a")
+	_, err := c.try("b", "up", "--first", "b", "--join", "junk") // Only a failure returns the notices.
+	if err == nil || !strings.Contains(err.Error(), "--first has no effect") {
+		t.Errorf("got %v, want advice on --first", err)
 	}
 }
 

@@ -13,9 +13,18 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
+// firstHasNoEffect is a notice and not an error, so that the command that converted a home can be repeated.
+const firstHasNoEffect = "--first has no effect, because there is nothing to convert on this machine. " +
+	"If the machines all wait for each other, run `lockstep recover --i-know-the-others-are-gone` on one. " +
+	"Then, for each of the others, run `lockstep invite` on that one and `lockstep machine join TOKEN` on the other. " +
+	"If two machines went first, run `lockstep recover --continue-with others` on one of them."
+
 // convertOldHome converts a home directory from before version 0.2.0. first is the value of --first.
 func convertOldHome(ctx context.Context, a *app, home, first string) error {
 	if !format1.IsNeeded(home) {
+		if first != "" {
+			fmt.Fprintln(a.out.Stderr, firstHasNoEffect)
+		}
 		return nil
 	}
 	fmt.Fprintf(a.out.Stderr, "converting %s, which is from before Lockstep 0.2.0\n", output.Printable(home))
@@ -24,6 +33,11 @@ func convertOldHome(ctx context.Context, a *app, home, first string) error {
 		return api.Errorf(api.CodeFailed, "up: this machine cannot be converted yet, because %s; nothing was changed", notReady.Problem).
 			WithHint("with the version of Lockstep that last ran here, run the daemon, deal with what `lockstep status` reports, " +
 				"and stop it a minute after the last change; then run this command again")
+	}
+	if damaged, ok := errors.AsType[*format1.DamagedError](err); ok {
+		return api.Errorf(api.CodeFailed, "up: this machine cannot be converted, because its home directory is damaged (%v); nothing was changed", damaged).
+			WithHint("restore the home directory from a backup, or let the version of Lockstep that last ran here repair it by running its daemon; " +
+				"then run this command again. If you have neither, move the home directory away and set this machine up again; your synced files stay")
 	}
 	if err != nil {
 		return fmt.Errorf("up: %w", err)

@@ -382,6 +382,9 @@ func (e *Engine) prepare(ctx context.Context, l *loop) error {
 	if err := recovery.AdoptHistory(e.ws, l.outbox, e.scope.receiveOnly()); err != nil {
 		return err
 	}
+	if err := adopt.Locate(ctx, e.ws); err != nil {
+		return err
+	}
 
 	// Follow the settings: untrack what is now excluded, and adopt the files that no longer are.
 	if err := adopt.Exclude(ctx, e.ws, e.Selection()); err != nil {

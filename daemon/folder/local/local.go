@@ -197,6 +197,8 @@ type Folder struct {
 	PreviousOnly []string `json:"previous_only,omitempty"`
 	// NeedsReindex is true until the synced tree has been rebuilt from the disk.
 	NeedsReindex bool `json:"index_lost,omitempty"`
+	// NeedsLocations is true while the chunk index lacks the files of the synced tree.
+	NeedsLocations bool `json:"locations_lost,omitempty"`
 	// Applied has the optional attributes in which the disk follows the synced tree.
 	Applied attrs.Scope `json:"applied,omitempty"`
 }

@@ -51,6 +51,15 @@ func List(h home.Dir) []Mapping {
 	return m.Folders
 }
 
+// Read returns the folders in folders.json, or none if the file is missing.
+func Read(h home.Dir) ([]Mapping, error) {
+	m, err := read(h)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", h.Path(home.MappingsFile), err)
+	}
+	return m.Folders, nil
+}
+
 // Save updates folders.json from the local store. A folder that is not in names keeps its saved name.
 func Save(h home.Dir, db *local.DB, names map[id.Folder]string) error {
 	saved, _ := read(h) // An unreadable file is replaced.

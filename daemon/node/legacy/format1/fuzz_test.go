@@ -23,10 +23,11 @@ func FuzzDecodeChange(f *testing.F) {
 
 func FuzzDecodeRows(f *testing.F) {
 	f.Add([]byte("members"), []byte(`{"nodes":[]}`))
+	f.Add(append(make([]byte, len(id.Folder{})), "dir\x00name"...), []byte("{}"))
 	f.Add([]byte("committed"), []byte("\x01\x81\xa1l\x01"))
 	f.Fuzz(func(t *testing.T, k, v []byte) {
-		l := localState{isThin: map[id.Folder]bool{}}
-		for _, kind := range []byte("SRHMQ") {
+		l := localState{folders: map[id.Folder]*folderState{{}: {}}}
+		for _, kind := range []byte(localRows) {
 			_ = l.decodeRow(append([]byte{kind}, k...), v)
 		}
 		if r, err := decodeMap(v); err == nil && r == nil {

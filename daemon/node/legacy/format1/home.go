@@ -1,9 +1,9 @@
 // Package format1 converts a home directory of format 1, whose history is keyed by path. No other package reads that
 // format.
 //
-// It converts the metadata and leaves the rest to the daemon's usual repairs. The Raft log and the local store are
-// set aside. One node then recovers the cluster, and the others rejoin it. Each rebuilds its local store
-// from folders.json, the packs and the synced files.
+// It converts the metadata, the queued saves and the synced trees, and leaves the rest to the daemon's usual repairs.
+// The Raft log is set aside. One node then recovers the cluster, and the others rejoin it. Each rebuilds its chunk
+// index from the packs and the synced files.
 //
 // The old stores are only read through copies, so the program that wrote them can still open them.
 package format1
@@ -28,6 +28,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/fileops"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 // NotReadyError means that the home has work left that only the program that wrote it can finish. It is unchanged.
@@ -35,6 +38,22 @@ type NotReadyError struct{ Problem string }
 
 // Error implements error.
 func (e *NotReadyError) Error() string { return e.Problem }
+
+// DamagedError means that a part of the home is missing or corrupt. The home is unchanged.
+type DamagedError struct{ Err error }
+
+// Error implements error.
+func (e *DamagedError) Error() string { return e.Err.Error() }
+
+// asDamage returns a *DamagedError if err is about a missing or corrupt store, and err otherwise.
+func asDamage(err error) error {
+	for _, damage := range []error{fs.ErrNotExist, kv.ErrCorrupt, store.ErrCorrupt, meta.ErrCorrupt} {
+		if errors.Is(err, damage) {
+			return &DamagedError{err}
+		}
+	}
+	return err
+}
 
 // ChooseFirst returns the name of the member whose history the cluster continues. It must be one of members.
 type ChooseFirst func(members []string) (string, error)
@@ -65,6 +84,7 @@ type conversion struct {
 	kept        home.Dir // gets the old stores
 	self        id.Node
 	config      config
+	folders     []mappings.Mapping
 	chooseFirst ChooseFirst
 	result      Result
 }
@@ -121,12 +141,15 @@ func (c *conversion) run(ctx context.Context) error {
 	if !hasRun {
 		return c.home.SaveConfig(c.config.Config)
 	}
+	if c.folders, err = mappings.Read(c.home); err != nil {
+		return &DamagedError{err}
+	}
 	if err := c.checkStopped(); err != nil {
 		return err
 	}
 	err = diskguard.Run(c.home, func(fatal func(error)) error { return c.stage(ctx, fatal) })
 	if err != nil {
-		return errors.Join(err, fileops.RemoveAll(string(c.staged)))
+		return errors.Join(asDamage(err), fileops.RemoveAll(string(c.staged)))
 	}
 	if err := c.beginSwitch(); err != nil {
 		return err
@@ -172,7 +195,7 @@ func (c *conversion) checkStopped() error {
 	if exists(c.home.Path(home.RecoveringFile)) || exists(c.home.Path(home.NextIdentityDir)) {
 		return &NotReadyError{"a rejoin or recovery is unfinished"}
 	}
-	for _, f := range mappings.List(c.home) {
+	for _, f := range c.folders {
 		for _, journals := range []string{"/tmp/intents-*", "/kept/*.batch"} {
 			found, _ := fs.Glob(os.DirFS(f.Root), id.ReservedName+journals) // Only a malformed pattern is an error.
 			if len(found) > 0 {
@@ -192,6 +215,9 @@ func (c *conversion) stage(ctx context.Context, fatal func(error)) error {
 	if err != nil {
 		return err
 	}
+	if err := state.addSettings(c.folders); err != nil {
+		return err
+	}
 	if len(state.members.Nodes) > 0 {
 		c.config.Members = state.members.Nodes
 	}
@@ -201,13 +227,13 @@ func (c *conversion) stage(ctx context.Context, fatal func(error)) error {
 	for _, dir := range append(c.home.Branches(), c.home.MetaDir()) {
 		var finish func(*converted) error
 		if dir == c.home.MetaDir() {
-			finish = func(m *converted) error { return state.addTo(m, c.self) }
+			finish = func(m *converted) error { return state.addTo(m, c.self, c.staged.LocalDir(), fatal) }
 		}
 		if err := convertStore(ctx, dir, c.staged.Path(filepath.Base(dir)), fatal, finish); err != nil {
 			return err
 		}
 	}
-	return createLocal(c.staged.LocalDir(), mappings.List(c.home), fatal)
+	return nil
 }
 
 // beginSwitch marks the home as half converted. Until then, the program that wrote it can still use it.

@@ -108,44 +108,46 @@ func decodeProposal(b []byte) (kind byte, commit pathCommit, err error) {
 
 // commitQueue makes the queued saves of the node self the newest revisions of its converted history. If the node goes
 // first, the cluster continues from them. Otherwise the rejoin proposes them again, like any commits of a fork.
-func commitQueue(m *converted, self id.Node, queue []queued) error {
+//
+// It returns the files that the saves have left in each folder. The views of those disks are closed.
+func commitQueue(m *converted, self id.Node, queue []queued) (map[id.Folder]*disk, error) {
 	view := m.machine.View()
 	defer view.Close()
 	disks := map[id.Folder]*disk{}
 	for _, q := range queue {
 		applied, err := m.lastApplied(self, q.lane)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if q.sequence <= applied {
 			continue
 		}
 		kind, commit, err := decodeProposal(q.body)
 		if err != nil {
-			return fmt.Errorf("read a queued change: %w", err)
+			return nil, fmt.Errorf("read a queued change: %w", err)
 		}
 		switch kind {
 		case kindCommit:
 		case kindSession, kindNode, kindPrune, kindFeature: // The daemon proposes these again if they are needed.
 			continue
 		default:
-			return &NotReadyError{"a command is waiting for the other machines"}
+			return nil, &NotReadyError{"a command is waiting for the other machines"}
 		}
 		if disks[q.lane] == nil {
 			if disks[q.lane], err = openDisk(view.In(q.lane)); err != nil {
-				return err
+				return nil, err
 			}
 		}
 		changes, err := disks[q.lane].convert(commit)
 		if err != nil {
-			return fmt.Errorf("convert a queued change: %w", err)
+			return nil, fmt.Errorf("convert a queued change: %w", err)
 		}
 		cmd := command.CommitCmd{Folder: q.lane, Origin: commit.Origin, Message: string(commit.Message), Changes: changes}
 		if err := m.commit(self, cmd); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return disks, nil
 }
 
 // lastApplied returns the sequence number of the last proposal in a lane that the old metadata has.

@@ -59,6 +59,13 @@ func convertStore(ctx context.Context, from, to string, fatal func(error), finis
 // withCopy calls use with a temporary copy, in the directory scratch, of the database in dir. Opening the original
 // would rewrite it.
 func withCopy(dir, scratch string, o kv.Options, use func(*kv.DB) error) (err error) {
+	names, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	if len(names) == 0 {
+		return &DamagedError{fmt.Errorf("%q is empty", dir)}
+	}
 	if err := os.MkdirAll(scratch, 0o700); err != nil {
 		return err
 	}
