@@ -40,7 +40,7 @@ var appAccidents = []appAccident{
 func (h *appHome) asRemovedMachine(grant func(*harness.Node)) {
 	spare, err := newCluster(h.t, withoutProxies).NewNode(h.uniqueName("spare"))
 	must(h.t, err)
-	must(h.t, spare.Init(h.ctx, "machine", "join", h.invite()))
+	must(h.t, spare.Init(h.ctx, "join", h.invite()))
 	must(h.t, spare.Start(h.ctx))
 	h.run(spare, "status --linearizable")
 	grant(spare)

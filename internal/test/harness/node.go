@@ -75,14 +75,18 @@ func (n *Node) command(args ...string) []string {
 // LogPath returns the path of the file that collects the daemon's output across restarts.
 func (n *Node) LogPath() string { return filepath.Join(filepath.Dir(n.Home), "log") }
 
-// Init creates the node's identity by running the `machine` subcommand `init` or `join TOKEN`. It
-// appends the flags for the node's name and addresses to args.
+// Init creates the node's identity by running the `machine` subcommand `init` or `join TOKEN`, or another command
+// such as `backup recover`. It appends the flags for the node's name and addresses to args.
 func (n *Node) Init(ctx context.Context, args ...string) error {
 	args = append(slices.Clone(args), "--name", n.Name, "--listen", cmp.Or(n.Listen, loopback()))
 	if n.proxy != nil {
 		args = append(args, "--advertise", n.proxy.addr())
 	}
-	r, err := n.cluster.run(ctx, "", n.command(append([]string{"machine"}, args...)...))
+	command := args
+	if args[0] == "init" || args[0] == "join" {
+		command = append([]string{"machine"}, args...)
+	}
+	r, err := n.cluster.run(ctx, "", n.command(command...))
 	if err != nil {
 		return err
 	}
@@ -93,7 +97,7 @@ func (n *Node) Init(ctx context.Context, args ...string) error {
 		}
 	}
 	if r.Code != 0 {
-		return fmt.Errorf("lockstep machine %s: exit %d: %s", args[0], r.Code, strings.TrimSpace(r.Stderr))
+		return fmt.Errorf("lockstep %s: exit %d: %s", strings.Join(command[:2], " "), r.Code, strings.TrimSpace(r.Stderr))
 	}
 	if settings := n.cluster.opts.Settings; settings != "" {
 		return os.WriteFile(filepath.Join(n.Home, "config.toml"), []byte(settings), 0o600)
