@@ -52,7 +52,7 @@ func TestBisectUsesReflinks(t *testing.T) {
 		t.Errorf("bisect result %+v does not match log %+v", got, log)
 	}
 	steps := 0
-	for line := range strings.Lines(r.Stderr) {
+	for line := range strings.Lines(noticeText(t, r.Stderr)) {
 		var free uint64
 		if n, _ := fmt.Sscanf(line, "free %d", &free); n != 1 {
 			continue

@@ -83,7 +83,7 @@ test -z "$bug"`
 		listCmd.Dir = dir
 		want, err := listCmd.Output()
 		must(t, err)
-		if line := fmt.Sprintf("tree %s\nbisect: %s@%d: ", want, folderName, step.Revision); !strings.Contains(r.Stderr, line) {
+		if line := fmt.Sprintf("tree %s\nbisect: %s@%d: ", want, folderName, step.Revision); !strings.Contains(noticeText(t, r.Stderr), line) {
 			t.Errorf("want %q in\n%s", line, r.Stderr)
 		}
 	}
@@ -139,4 +139,13 @@ test -z "$bug"`
 		}
 		return nil
 	}))
+}
+
+// noticeText returns the notices that a command has printed under --json, one on each line.
+func noticeText(t *testing.T, stderr string) (text string) {
+	t.Helper()
+	for line := range strings.Lines(stderr) {
+		text += decode[struct{ Notice string }](t, line).Notice + "\n"
+	}
+	return text
 }

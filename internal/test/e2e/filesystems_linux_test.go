@@ -258,9 +258,14 @@ func (p *diskPair) commit() {
 		p.t.Errorf("the transaction made %d revisions", got)
 	}
 	p.sh(p.a, `test "$(stat -c %a tunes private/key | xargs)" = "700 600"`)
-	p.checkSilent(func() { run(1, "mv README Readme; rm -r new; "+hiddenEdit("draft4")+"; false") })
+	run(1, "mv README Readme; rm -r new; "+hiddenEdit("draft4")+"; false")
+	p.sync()
+	if got := len(published(p.t, p.ctx, p.a, before)); got != 1 {
+		p.t.Fatalf("a failed transaction made %d revisions that do more than set files aside", got-1)
+	}
 	lockstep(p.t, p.ctx, p.b, 0, "rollback", fmt.Sprintf("%s@%d", folderName, before))
-	if got := p.sync() - before; got != 2 {
+	p.sync()
+	if got := len(published(p.t, p.ctx, p.a, before)); got != 2 {
 		p.t.Errorf("the transaction and its rollback made %d revisions", got)
 	}
 	p.sh(p.b, "grep letter letter; test -f songs/c")

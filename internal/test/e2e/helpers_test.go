@@ -52,7 +52,11 @@ func checkFails(t *testing.T, ctx context.Context, n *harness.Node, code int, wo
 	if i := strings.LastIndexByte(msg, '\n'); i >= 0 {
 		msg = msg[i+1:] // Earlier lines are log output.
 	}
-	if !strings.HasPrefix(msg, "lockstep: ") || r.Stdout != "" {
+	prefix := "lockstep: "
+	if slices.Contains(args, "--json") {
+		prefix = `{"code":`
+	}
+	if !strings.HasPrefix(msg, prefix) || r.Stdout != "" {
 		t.Errorf("%q: stdout %q, stderr %q", args, r.Stdout, r.Stderr)
 	}
 	for _, w := range words {
