@@ -18,8 +18,7 @@ import (
 type Head interface {
 	// Live returns the kind, size and mtime of those paths that exist at the head.
 	Live(paths []id.Path) (map[id.Path]vfs.Stat, error)
-	// AwaitingPull reports whether the head has a rule file at p that this node has never
-	// installed.
+	// AwaitingPull reports whether the head has rules at p that this node has yet to install.
 	AwaitingPull(p id.Path) bool
 }
 
@@ -147,7 +146,7 @@ func (r *rules) problems() (out []BlockedPath) {
 
 // loadRules refreshes the rules for dir and reports whether they changed. The previous rules
 // stay active while the file is being written. An unusable file causes all new paths to be
-// ignored.
+// ignored. So does one that is about to be replaced by the folder's version, which may exclude more.
 func (w *Watcher) loadRules(f vfs.FS, dir id.Path) (changed bool) {
 	w.followHeld(f, dir)
 	r, p := &w.rules, dir.Join(ignore.Name)
@@ -155,7 +154,7 @@ func (w *Watcher) loadRules(f vfs.FS, dir id.Path) (changed bool) {
 	if err != nil {
 		return false // The rest of the directory is inaccessible too.
 	}
-	notPulled := st.Kind == vfs.Absent && w.opts.Head != nil && w.opts.Head.AwaitingPull(p)
+	notPulled := w.opts.Head != nil && w.opts.Head.AwaitingPull(p)
 	r.mu.RLock()
 	old, prev := r.set.Get(dir), r.stats[dir]
 	_, retry := r.retry[dir]

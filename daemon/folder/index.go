@@ -101,4 +101,4 @@ func (x watcherIndex) Live(paths []id.Path) (map[id.Path]vfs.Stat, error) {
 	return live, nil
 }
 
-func (x watcherIndex) AwaitingPull(p id.Path) bool { return x.board.get().pulls.NewIgnoreFiles[p] }
+func (x watcherIndex) AwaitingPull(p id.Path) bool { return x.board.get().pulls.AwaitedRules[p] }

@@ -509,11 +509,11 @@ func (l *loop) rejectedPaths() []Blocked {
 	return rejected
 }
 
-// rereadIgnoreFiles tells the watcher about the new ignore files that are no longer awaited, and about
+// rereadIgnoreFiles tells the watcher about the ignore files that are no longer awaited, and about
 // those that may just have become blocked.
 func (l *loop) rereadIgnoreFiles(before, now schedule.Status) {
-	for p, wasNew := range before.NewIgnoreFiles {
-		if wasNew && !now.NewIgnoreFiles[p] {
+	for p := range before.AwaitedRules {
+		if !now.AwaitedRules[p] {
 			l.watch.Reread(p.Dir())
 		}
 	}
@@ -521,7 +521,7 @@ func (l *loop) rereadIgnoreFiles(before, now schedule.Status) {
 		return
 	}
 	for _, b := range now.Blocked {
-		if now.NewIgnoreFiles[b.Path] {
+		if now.AwaitedRules[b.Path] {
 			l.watch.Reread(b.Path.Dir())
 		}
 	}

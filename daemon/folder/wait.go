@@ -182,7 +182,7 @@ func (e *Engine) Wait(ctx context.Context) (WaitResult, error) {
 	}
 	// Catching up can reveal local changes. New files are not sent until the ignore files above them
 	// have arrived, and a file that is no longer tracked may count as new.
-	if len(before.pulls.NewIgnoreFiles) > 0 || e.board.get().untracked != before.untracked {
+	if len(before.pulls.AwaitedRules) > 0 || e.board.get().untracked != before.untracked {
 		return e.waitOnce(ctx)
 	}
 	return reached, nil

@@ -47,8 +47,8 @@ type Status struct {
 	Blocked, Waiting []Pending
 	// FirstSkipped is the path that sorts first in the class Skipped, or "".
 	FirstSkipped id.Path
-	// NewIgnoreFiles has the paths of ignore files that have never been installed.
-	NewIgnoreFiles map[id.Path]bool
+	// AwaitedRules has the paths of the ignore files whose content at the head is not on disk yet.
+	AwaitedRules map[id.Path]bool
 	// LeavesOut is true once the head has had an entry at a path that the node does not sync.
 	LeavesOut bool
 }
@@ -60,7 +60,7 @@ const maxWaiting = 100
 
 // Status returns the current state. Its cost depends on the number of entries that are stuck.
 func (q *Queue) Status(obstacle Obstacle) Status {
-	s := Status{Attempted: int64(q.head), Bytes: q.bytes + q.backlog.bytes, NewIgnoreFiles: map[id.Path]bool{}}
+	s := Status{Attempted: int64(q.head), Bytes: q.bytes + q.backlog.bytes, AwaitedRules: map[id.Path]bool{}}
 	s.LeavesOut = q.leavesOut
 	s.Working = q.recheckAll || len(q.recheck)+len(q.ahead)+len(q.active)+q.backlog.count > 0
 	if q.recheckAll || len(q.recheck) > 0 {
@@ -95,8 +95,8 @@ func (q *Queue) Status(obstacle Obstacle) Status {
 		}
 	}
 	for it := range q.stages[ignoreFiles] {
-		if it.wait.Reason != reconcile.SendOnly { // Otherwise it will never arrive.
-			s.NewIgnoreFiles[it.path()] = it.isNew
+		if it.bytes > 0 && it.wait.Reason != reconcile.SendOnly { // In send-only mode it will never arrive.
+			s.AwaitedRules[it.path()] = true
 		}
 	}
 	return s
