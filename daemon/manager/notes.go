@@ -79,6 +79,23 @@ func (m *Manager) dismissRestored(f id.Folder) error {
 	return m.forgetRemoved(f, "")
 }
 
+// SyncsAnew reports whether f was removed from the cluster, and this node now syncs its directory as another folder.
+// The saves that are still queued for f then only add to the history of a removed folder: their files are safe.
+func (r *Registry) SyncsAnew(f id.Folder) bool {
+	v := r.machine.View()
+	defer v.Close()
+	if rec, _, err := v.Folder(f); err != nil || !rec.Removed {
+		return false
+	}
+	root, _ := r.local.Note(mappings.FormerRootNote(f))
+	for other, engine := range r.Engines() {
+		if other != f && engine.Root() == string(root) {
+			return true
+		}
+	}
+	return false
+}
+
 // HistoryLeft returns the directory in which a folder that was removed from this node has left packs,
 // or "" if there are none.
 func (r *Registry) HistoryLeft(f id.Folder) string {

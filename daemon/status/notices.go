@@ -240,6 +240,9 @@ func (n *Notices) refusedMountSaves() (out []*reason.Reason) {
 	v := n.Machine.View()
 	defer v.Close()
 	for _, r := range n.Refusals() {
+		if n.Folders.SyncsAnew(r.Folder) {
+			continue
+		}
 		f, _, _ := v.Folder(r.Folder) // Failures of the store are reported elsewhere.
 		out = append(out, reason.DriveSavesRefused(f.Name, r.Reason))
 	}

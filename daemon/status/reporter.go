@@ -48,6 +48,7 @@ type Folders interface {
 	Name(id.Folder) string
 	ByName(name string) (meta.Folder, error)
 	IsPrivate(meta.Folder) bool
+	SyncsAnew(id.Folder) bool
 	Resolve(api.Target) (meta.Folder, *folder.Engine, id.Path, error)
 	WaitKnown(context.Context)
 	ResumeRemounted(context.Context)

@@ -21,7 +21,8 @@ import (
 // engines has the folders that it does sync.
 func (r *Reporter) unsyncedSavedTo(engines map[id.Folder]*folder.Engine) ([]id.Folder, error) {
 	folders, err := r.Local.SavedTo()
-	return slices.DeleteFunc(folders, func(f id.Folder) bool { return engines[f] != nil }), err
+	isSynced := func(f id.Folder) bool { return engines[f] != nil || r.Folders.SyncsAnew(f) }
+	return slices.DeleteFunc(folders, isSynced), err
 }
 
 // unsyncedNotices returns a notice for each folder that this node does not sync, but in which it has made saves that no

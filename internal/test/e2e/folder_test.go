@@ -198,8 +198,7 @@ func TestFolderRecreatedWhileOffline(t *testing.T) {
 		t.Errorf("a has %q, want only g", got)
 	}
 	lockstep(t, ctx, b, 0, "folder", "add", b.Tree, "--name", folderName)
-	// b may have queued its file for the removed folder too. That save is kept, and fails a wait for all folders.
-	lockstep(t, ctx, b, 0, "wait", folderName, "--all")
+	lockstep(t, ctx, b, 0, "wait", "--all")
 	must(t, c.WaitEqual(ctx))
 	if got := contents(t, a); len(got) != 3 {
 		t.Errorf("merged folder has %q, want 3 files", got)
