@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -23,12 +24,13 @@ import (
 
 // QuorumOptions holds the dependencies of a Quorum.
 type QuorumOptions struct {
-	Members  *Members
-	Machine  *meta.StateMachine
-	Raft     *raftnode.Node
-	Peers    *peers.Presence
-	Proposer *propose.Proposer
-	Now      func() time.Time
+	Members   *Members
+	Machine   *meta.StateMachine
+	Raft      *raftnode.Node
+	Peers     *peers.Presence
+	Transport *transport.Transport
+	Proposer  *propose.Proposer
+	Now       func() time.Time
 }
 
 // Quorum reports whether the cluster can commit, and explains why when it
@@ -269,14 +271,19 @@ func (q *Quorum) Following() *reason.Reason {
 	return reason.FollowingRecovery(slices.Clone(q.following))
 }
 
-// Advice says how this node gets a quorum again: by Following, or else which voters must come online.
+// Advice says how this node gets a quorum again: by Following, by an upgrade, or else which voters must come online.
 // It returns nil if enough are online.
 func (q *Quorum) Advice() *reason.Reason {
 	if following := q.Following(); following != nil {
 		return following
 	}
+	var missing api.ClusterStatus
+	for _, x := range q.opts.Raft.Status().Missing {
+		link := &api.Connection{Cause: VersionCause(q.opts.Transport.Link(x).Err)}
+		missing.Nodes = append(missing.Nodes, api.ClusterMember{Name: q.opts.Members.Name(x), Connection: link})
+	}
 	a := q.Attendance()
-	return summary.VotersNeeded(a.Online, a.Offline)
+	return summary.VotersAdvice(missing, a.Online, a.Offline)
 }
 
 // CommitError converts an error from WaitLeader or from a proposal into a *reason.Error for the

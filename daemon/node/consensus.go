@@ -130,7 +130,7 @@ func newConsensusLayer(env *environment, stores *storeLayer, network *networkLay
 	handlers.commit = l.proposer.Do
 	l.quorum = cluster.NewQuorum(cluster.QuorumOptions{
 		Members: network.members, Machine: stores.machine, Raft: l.raft, Peers: network.peers.Presence,
-		Proposer: l.proposer, Now: env.now,
+		Transport: network.transport, Proposer: l.proposer, Now: env.now,
 	})
 	handlers.isResponsive = l.quorum.Responsive
 	handlers.appliedIndex = l.quorum.AppliedIndex

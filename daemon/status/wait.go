@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -457,11 +458,12 @@ func (w *Waiter) adviseOnVoters(req api.WaitRequest, err error) error {
 	if failure.Code != api.CodeTimeout && !notHandedOver {
 		return err
 	}
-	voters := summary.QuorumAdvice(w.cluster.connectivity())
+	c := w.cluster.connectivity()
+	voters := summary.QuorumAdvice(c)
 	if voters == nil {
 		return err
 	}
-	return failure.WithHint("%s", render.WithVoters(failure.Hint, voters))
+	return failure.WithHint("%s", render.WithVoters(failure.Hint, cmp.Or(summary.UpgradeNeeded(c), voters)))
 }
 
 // timeoutError reports what the folder was doing when the wait timed out.

@@ -96,10 +96,11 @@ func (r *Reason) InFolder(name string) *Reason {
 }
 
 // MissingVoters returns the advice about missing voters among r and its causes, or nil. That is a StartVoters,
-// a StartSomeVoters, or a FollowingRecovery if they are no longer needed.
+// a StartSomeVoters, a FollowingRecovery if they are no longer needed, or the upgrade that they are waiting for.
 func (r *Reason) MissingVoters() *Reason {
 	for ; r != nil; r = r.Cause {
-		if r.Code == StartVoters.Code() || r.Code == StartSomeVoters.Code() || r.Code == FollowingRecovery.Code() {
+		switch r.Code {
+		case StartVoters.Code(), StartSomeVoters.Code(), FollowingRecovery.Code(), UpgradeThisNode.Code(), UpgradeOtherNodes.Code():
 			return r
 		}
 	}

@@ -98,13 +98,17 @@ func isAboutAdmission(r *reason.Reason) bool {
 }
 
 // WithVoters adds to advice which machines to switch on, and what to do if they are gone. voters is a result
-// of summary.VotersNeeded other than nil.
+// of summary.VotersAdvice other than nil.
 func WithVoters(advice string, voters *reason.Reason) string {
 	return joinClauses(advice, startVoters(voters), recoverWithout(voters, ""))
 }
 
+func isUpgrade(r *reason.Reason) bool { return r.Is(reason.UpgradeThisNode, reason.UpgradeOtherNodes) }
+
 func startVoters(voters *reason.Reason) string {
 	switch {
+	case isUpgrade(voters):
+		return Hint(voters)
 	case voters.Code == reason.StartVoters.Code(), voters.Count == len(voters.Nodes):
 		return expand("switch on or reconnect {nodes:all}", voters)
 	case voters.Count == 1:
@@ -114,6 +118,9 @@ func startVoters(voters *reason.Reason) string {
 }
 
 func recoverWithout(voters *reason.Reason, where string) string {
+	if isUpgrade(voters) {
+		return ""
+	}
 	if len(voters.Nodes) == 1 {
 		return "if it is gone for good, run `lockstep recover`" + where + " to carry on without it"
 	}

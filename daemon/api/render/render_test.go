@@ -172,6 +172,7 @@ func TestAdviceWithoutQuorum(t *testing.T) {
 		{reason.CommitNotProposed.Code(), nil, "nothing was changed; try again when enough machines are online"},
 		{reason.CommitNotProposed.Code(), one, `nothing was changed; switch on or reconnect "a" and try again; ` +
 			"if it is gone for good, run `lockstep recover` to carry on without it"},
+		{reason.CommitNotProposed.Code(), reason.UpgradeOtherNodes([]string{"a"}), `nothing was changed; upgrade Lockstep on "a" and try again`},
 		{reason.JoinUnavailable.Code(), either, "nothing was changed and the token is still valid; " +
 			`switch on or reconnect "a" or "b" and try again; ` +
 			"if they are gone for good, run `lockstep recover` on a remaining machine to carry on without them"},

@@ -1,6 +1,8 @@
 package summary
 
 import (
+	"cmp"
+
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
@@ -30,4 +32,14 @@ func UpgradeNeeded(c api.ClusterStatus) *reason.Reason {
 // MemberUpgradeNeeded is like UpgradeNeeded for the one member, with the given name, to which c leads.
 func MemberUpgradeNeeded(name string, c api.Connection) *reason.Reason {
 	return UpgradeNeeded(api.ClusterStatus{Nodes: []api.ClusterMember{{Name: name, Connection: &c}}})
+}
+
+// VotersAdvice is like VotersNeeded, but prefers UpgradeNeeded. A machine that only needs an upgrade is neither switched
+// off nor gone, and a recovery without it would split the cluster.
+func VotersAdvice(c api.ClusterStatus, online int, offline []string) *reason.Reason {
+	voters := VotersNeeded(online, offline)
+	if voters == nil {
+		return nil
+	}
+	return cmp.Or(UpgradeNeeded(c), voters)
 }

@@ -174,7 +174,12 @@ func describeVoters(f Facts) []api.Finding {
 		return []api.Finding{note("there is no leader; an election may be in progress, so try again in a few seconds")}
 	case !n.Quorum:
 		x := problem("saves reach the machines that are online, but not history: %d of %d voters are online, and a quorum needs %d", n.VotersOnline, n.Voters, need)
-		return append([]api.Finding{withFix(x, "%s", render.Text(summary.VotersNeeded(n.VotersOnline, n.Offline)))}, awaitingQuorum(f.Folders)...)
+		var members api.ClusterStatus
+		for _, m := range f.Members {
+			members.Nodes = append(members.Nodes, api.ClusterMember{Name: m.Name, Connection: &m.Connection})
+		}
+		advice := summary.VotersAdvice(members, n.VotersOnline, n.Offline)
+		return append([]api.Finding{withFix(x, "%s", render.Text(advice))}, awaitingQuorum(f.Folders)...)
 	case n.Voters == 1 && len(f.Members) == 0:
 		return []api.Finding{withCommand(withFix(note("this is the only machine, so losing its disk would lose the history"), "add a second and a third machine"), render.CommandInvite)}
 	case n.Voters == 1 && slices.Equal(n.Servers, []string{n.Leader}):

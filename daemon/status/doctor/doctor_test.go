@@ -226,6 +226,10 @@ func TestFindings(t *testing.T) {
 		{"quorum", "none", func(f *Facts) {
 			f.Node.Quorum, f.Node.VotersOnline, f.Node.Offline = false, 1, []string{"b", "c"}
 		}, problem, "", `"b" or "c"`},
+		{"quorum", "the others are too old", func(f *Facts) {
+			f.Node.Quorum, f.Node.VotersOnline, f.Node.Offline = false, 1, []string{"b", "c"}
+			disconnect(reason.OlderVersion.Code())(f)
+		}, problem, "", `upgrade Lockstep on "b"`},
 		{"quorum", "following a recovery", func(f *Facts) {
 			f.Node.Quorum = false
 			f.Node.VotersOnline = 0

@@ -54,6 +54,9 @@ func TestUpgradeToLaterRelease(t *testing.T) {
 	writeFile(t, b, "from-b", []byte("b"))
 	checkUpgradeAdvice(t, ctx, b, "upgrade Lockstep on this machine")
 	checkUpgradeAdvice(t, ctx, a, fmt.Sprintf("upgrade Lockstep on %q", b.Name))
+	if r := lockstep(t, ctx, b, 4, "invite"); !containsWords(r.Stderr, "upgrade Lockstep on this machine") || strings.Contains(r.Stderr, "recover") {
+		t.Errorf("invite does not advise only the upgrade: %s", r.Stderr)
+	}
 	if len(contents(t, a)) != 2 || len(contents(t, b)) != 2 {
 		t.Errorf("files were exchanged: %v, %v", contents(t, a), contents(t, b))
 	}
