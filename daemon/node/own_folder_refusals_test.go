@@ -67,6 +67,8 @@ var ownFolderProbes = []probe{
 	apiProbe("login", nobody, `{"user": "$user", "password": "$password"}`),
 	apiProbe("login", nobody, `{"user": "$user", "password": "$token"}`),
 	apiProbe("pair", nobody, `{"code": "$password"}`),
+	apiProbe("remember", nobody, `{}`), // These two need HTTPS. Package gateway tests them.
+	apiProbe("recall", nobody, `{}`),
 	apiProbe("session", anyPerson, `{}`),
 	apiProbe("qr", anyPerson, `{"text": "x"}`),
 

@@ -5151,6 +5151,9 @@ components:
         token:
           type: string
       type: object
+    RememberResponse:
+      additionalProperties: false
+      type: object
     RemovedDevice:
       additionalProperties: false
       properties:
@@ -9188,6 +9191,31 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Draw a text as a QR code
+  /api/v1/recall:
+    post:
+      operationId: recall
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/EmptyRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LoginResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      security:
+        - {}
+      summary: Get a device's token back from the browser's cookies, on the public site
   /api/v1/recent:
     post:
       operationId: recent
@@ -9326,6 +9354,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Make all machines reachable through a relay
+  /api/v1/remember:
+    post:
+      operationId: remember
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/EmptyRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RememberResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Keep a device's token in the browser's cookies, on the public site
   /api/v1/remote/add:
     post:
       operationId: remote-add

@@ -120,6 +120,9 @@ func (s *Session) HasEnded() bool {
 // HasHistory reports whether the session offers the operations that read history.
 func (s *Session) HasHistory() bool { return s.isDevice() }
 
+// IsPaired reports whether the session's token came from a pairing code, and is not a login's password.
+func (s *Session) IsPaired() bool { return s.isDevice() }
+
 func (s *Session) isDevice() bool { return s.kind != command.ShareLogin }
 
 func (s *Session) isPersonal() bool { return s.credential.IsPersonal() }

@@ -79,8 +79,8 @@ func unmarshalLimited(data []byte, v any) error {
 	return errors.New("the request has too many values")
 }
 
-// publicDoor admits devices and logins. It ignores cookies and Basic credentials, which a browser would also send
-// for other sites.
+// publicDoor admits devices and logins. It admits nobody by cookies or Basic credentials, which a browser would also
+// send for other sites.
 type publicDoor struct {
 	shares *access.Shares
 	key    signer

@@ -13,9 +13,9 @@ import (
 // Whatever is added here is on the internet. Keep docs/design/security.md in step.
 func TestPublicRoutes(t *testing.T) {
 	const (
-		wantOpen    = "content/{ticket} login pair site zip/{ticket}"
+		wantOpen    = "content/{ticket} login pair recall site zip/{ticket}"
 		wantGuarded = "alerts/dismiss browse change compare connect/approve connect/show device/add device/rm devices " +
-			"find link log move photos/days photos/list qr recent rollback session share/link share/rm share/set shares show " +
+			"find link log move photos/days photos/list qr recent remember rollback session share/link share/rm share/set shares show " +
 			"sign-out taken thumbnail undelete undo upload-check uploads/ zip-link"
 	)
 	var open, guarded []string

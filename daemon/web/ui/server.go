@@ -2,9 +2,9 @@
 // the files API and administration. [NewPublic] has only the files API, for devices and logins.
 //
 // The static files contain no data and are public. Everything else needs the bearer token, or a
-// temporary login code or content link that was obtained with it. There are no cookies, because
-// browsers send them to every port of a host. Synced content is never served with a type that a
-// browser would execute.
+// temporary login code or content link that was obtained with it. Cookies admit nobody, because
+// browsers send them to every port of a host. They only give a paired browser its token back; see cookies.go.
+// Synced content is never served with a type that a browser would execute.
 package ui
 
 import (

@@ -95,6 +95,8 @@ type signOutResponse struct {
 type accounts interface {
 	login(context.Context, loginRequest) (loginResponse, error)
 	pair(context.Context, pairRequest) (pairResponse, error)
+	remember(context.Context, emptyRequest) (rememberResponse, error)
+	recall(context.Context, emptyRequest) (loginResponse, error)
 	session(context.Context, emptyRequest) (sessionResponse, error)
 	signOut(context.Context, emptyRequest) (signOutResponse, error)
 }
@@ -105,6 +107,8 @@ func registerSite(web huma.API, site siteResponse, a accounts) {
 	post(web, "site", "Find out whether this is the public site", describe, withoutToken)
 	post(web, "login", "Exchange a one-time code, or a login's name and password, for a token", a.login, withoutToken)
 	post(web, "pair", "Exchange a pairing code for a device's token, on the public site", a.pair, withoutToken)
+	post(web, "remember", "Keep a device's token in the browser's cookies, on the public site", a.remember, withCookies)
+	post(web, "recall", "Get a device's token back from the browser's cookies, on the public site", a.recall, withoutToken, withCookies)
 	post(web, "session", "Describe the caller and its folders", a.session)
 	post(web, "sign-out", "End the caller's download links, and its token unless that is a login's password", a.signOut)
 }

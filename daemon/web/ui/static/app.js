@@ -2,6 +2,7 @@
 import { Loaded } from "./components/basic.js";
 import { Doorway, Shell } from "./components/shell.js";
 import { call, token } from "./lib/api.js";
+import { canRecall, keepCookiesCurrent, recallToken } from "./lib/cookies.js";
 import { useLoad, useStore } from "./lib/hooks.js";
 import { route } from "./lib/router.js";
 import { admin, site } from "./lib/session.js";
@@ -16,7 +17,12 @@ const PUBLIC_POLL_MS = 2000;
 
 async function start() {
   site.set(await call("site"));
-  if (site.value.public) return site.value;
+  if (site.value.public) {
+    // This comes before any page, because the one for pairing must know whose sign-in it would replace.
+    if (canRecall()) await recallToken().catch(() => {}); // PublicSignIn tries again, and says what is wrong.
+    keepCookiesCurrent();
+    return site.value;
+  }
   admin.set(await import("./admin.js"));
   addEventListener("hashchange", followLoginLink);
   await followLoginLink();

@@ -1,5 +1,6 @@
 // Signing out. Forgetting the token is not enough, because a copy of it would still work.
 import { call, endToken, forgetToken } from "../lib/api.js";
+import { forgetCookies } from "../lib/cookies.js";
 import { countAllDrafts, discardAllDrafts } from "../lib/drafts.js";
 import { count } from "../lib/format.js";
 import { Store, useStore } from "../lib/hooks.js";
@@ -29,6 +30,7 @@ function leave(reasons) {
   caveats.set(reasons);
   forgetWork();
   location.replace("#/");
+  forgetCookies();
   forgetToken();
 }
 

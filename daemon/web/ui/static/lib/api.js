@@ -2,6 +2,7 @@ import { Store } from "./hooks.js";
 
 // The token is in local storage rather than a cookie, because browsers send cookies to every port
 // of a host. The key includes the path, because a proxy can serve several nodes from one origin.
+// A paired browser also has a copy; see cookies.js.
 const tokenKey = `lockstep-token:${location.pathname}`;
 const endedKey = `lockstep-ended:${location.pathname}`;
 
@@ -26,6 +27,8 @@ export async function call(operation, request, signal, bearer = token.value) {
       method: "POST",
       headers: { "Content-Type": "application/json", Authorization: `Bearer ${bearer}` },
       body: JSON.stringify(request ?? {}),
+      // Under the site's policy, no-referrer, some browsers hide the Origin that the server checks.
+      referrerPolicy: "same-origin",
       signal,
     });
     body = await response.json();

@@ -4,6 +4,7 @@ import { Card, ErrorNotice, Field, Loaded, Notice } from "../components/basic.js
 import { Doorway } from "../components/shell.js";
 import { DraftWarning, forgetWork, SignOutCaveats } from "../components/signout.js";
 import { call, forgetRefusedToken, keepToken, refusedToken, signIn } from "../lib/api.js";
+import { canRecall, forgetCookies, recallToken } from "../lib/cookies.js";
 import { Store, useAction, useLoad, useStore } from "../lib/hooks.js";
 import { inContainer, site } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
@@ -58,16 +59,27 @@ export function AdminSignIn() {
   <//>`;
 }
 
+/** @returns {(() => Promise<void>) | null} a function that tries this browser's last sign-in again, if it has one. */
+function earlierSignIn() {
+  const bearer = refusedToken();
+  if (!bearer) return canRecall() ? recallToken : null;
+  return async () => {
+    await call("session", {}, undefined, bearer);
+    keepToken(bearer);
+  };
+}
+
 export function PublicSignIn() {
-  const [refused, setRefused] = useState(refusedToken);
+  const [signInAgain, setSignInAgain] = useState(earlierSignIn);
   function forget() {
     forgetRefusedToken();
+    forgetCookies();
     forgetWork();
-    setRefused(null);
+    setSignInAgain(null);
   }
   return html`<${Doorway}>
     <${SignOutCaveats} />
-    ${refused ? html`<${Refused} bearer=${refused} forget=${forget} />` : html`<${SignInForms} />`}
+    ${signInAgain ? html`<${Refused} signInAgain=${signInAgain} forget=${forget} />` : html`<${SignInForms} />`}
   <//>`;
 }
 
@@ -78,12 +90,8 @@ function SignInForms() {
     <button onClick=${() => setHasCode(!hasCode)}>${hasCode ? "I have a password" : "I have a pairing code"}</button>`;
 }
 
-/** @param {{bearer: string, forget: () => void}} props */
-function Refused({ bearer, forget }) {
-  async function signInAgain() {
-    await call("session", {}, undefined, bearer);
-    keepToken(bearer);
-  }
+/** @param {{signInAgain: () => Promise<void>, forget: () => void}} props */
+function Refused({ signInAgain, forget }) {
   // The owner may have resumed or revoked it since it was refused.
   const check = useLoad(signInAgain);
   const retry = useAction(signInAgain);
