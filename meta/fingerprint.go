@@ -9,40 +9,12 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// DataFingerprint returns a string of hex digits that changes whenever history may have lost files that the person's
-// apps have: in a recovery, in SkipTo, and with command.PersonRenew or command.CommitCmd.Renew. An app that sees a new
-// value uploads the files that the server lacks, where it would otherwise take them for deleted. It also brings back
-// files that really were deleted since it last synced, so nothing else changes the value.
-//
-// An app does that only in its first sync with the new value, which skips the folders that are suspended. So apps must
-// be given the value with the person's other folders as mounts. It then changes again when a folder is resumed that was
-// suspended during a renewal.
-//
-// s must be the share of a person's own folder; see IsPerson.
-func (s Share) DataFingerprint(mounts ...Share) string {
-	parts := slices.Concat(s.Person[:], s.Renewal[:])
-	for _, mount := range mounts {
-		if mount.Renewal != (id.Digest{}) {
-			parts = slices.Concat(parts, mount.ID[:], mount.Renewal[:])
-		}
-	}
-	sum := id.Sum(parts)
+// DataFingerprint returns a string of hex digits that changes whenever the cluster knows that history may have lost files
+// that the person's apps have: in a recovery, in SkipTo, and with command.PersonRenew or command.CommitCmd.Renew. It is one
+// part of the value that apps are shown; see package appgate. s must be the share of a person's own folder; see IsPerson.
+func (s Share) DataFingerprint() string {
+	sum := id.Sum(slices.Concat(s.Person[:], s.Renewal[:]))
 	return hex.EncodeToString(sum[:16])
-}
-
-// DataFingerprints returns the DataFingerprint of each person who has not been removed, by the person's ID.
-func (v ShareView) DataFingerprints() (map[command.ShareID]string, error) {
-	shares, err := v.records()
-	if err != nil {
-		return nil, err
-	}
-	fingerprints := make(map[command.ShareID]string)
-	for _, s := range shares {
-		if s.IsPerson() && !s.Revoked {
-			fingerprints[s.ID] = s.DataFingerprint()
-		}
-	}
-	return fingerprints, nil
 }
 
 // OfApps returns the shares through which people's apps sync, by folder. It includes suspended ones.
@@ -66,6 +38,13 @@ func (v ShareView) OfApps() (map[id.Folder][]Share, error) {
 	return byFolder, nil
 }
 
+const removalMessage = "removed lost files, so that apps send them again"
+
+// IsRemovalForApps reports whether c is from RemoveForApps.
+func (c Commit) IsRemovalForApps() bool {
+	return c.Origin == command.OriginTransaction && c.Message == removalMessage
+}
+
 // RemoveForApps returns the commands that take files out of a folder so that people's apps send them again. Each
 // command is refused if one of its files has changed since. newID names the new versions.
 func RemoveForApps(f id.Folder, files []entry.Version, newID func() [16]byte) []command.CommitCmd {
@@ -74,7 +53,7 @@ func RemoveForApps(f id.Folder, files []entry.Version, newID func() [16]byte) []
 		changes = append(changes, entry.Change{ID: x.ID, Version: newID(), Base: x.Version, Old: x.Entry})
 	}
 	empty := command.CommitCmd{
-		Folder: f, Origin: command.OriginTransaction, Message: "removed lost files, so that apps send them again", Renew: true,
+		Folder: f, Origin: command.OriginTransaction, Message: removalMessage, Renew: true,
 	}
 	return splitCommit(empty, changes)
 }

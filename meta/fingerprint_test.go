@@ -97,24 +97,3 @@ func TestRemovalForAppsRenewsInTheSameEntry(t *testing.T) {
 		t.Error("an outdated removal took the file that was sent again")
 	}
 }
-
-// An app skips a suspended folder, so it must be told again when that is resumed.
-func TestDataFingerprintChangesWhenAFolderThatMissedItIsResumed(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	sam := w.addPerson("sam")
-	shared := w.grant(sam)
-	current := func() string { return w.share(sam.ID).DataFingerprint(w.share(shared.ID)) }
-	w.must(w.do(nodeB, command.ShareCmd{Op: command.ShareSet, ID: shared.ID, Set: command.SetWrite, Write: !shared.Write}))
-	before := current()
-	w.remove(nodeA, nodeB)
-	w.equal("suspended", w.share(shared.ID).Suspended, true)
-	w.equal("the fingerprint after a suspension", current(), before)
-
-	w.must(w.do(nodeA, command.ShareCmd{Op: command.PersonRenew}))
-	whileSuspended := current()
-	w.must(w.resume(shared, Share{}))
-	if resumed := current(); resumed == whileSuspended || resumed == before {
-		t.Errorf("the fingerprint went from %s to %s, and then to %s", before, whileSuspended, resumed)
-	}
-}

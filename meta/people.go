@@ -49,8 +49,8 @@ type Personal struct {
 	SuspendedWith command.ShareID
 	// Lost is true for a device that was revoked as lost.
 	Lost bool
-	// Renewal is the part of DataFingerprint that changes. It starts as zero. Apart from the share of an own folder, only
-	// a person's other folders have one, and only while they are suspended; see DataFingerprint.
+	// Renewal is the part of DataFingerprint that changes. It starts as zero. A person's other folders have one while
+	// they are suspended. Nothing reads that, but all machines must agree on it.
 	Renewal id.Digest
 }
 

@@ -40,6 +40,9 @@ type Device struct {
 	Folders []DeviceFolder `json:"folders"`
 	// App is true for a password that works with WebDAV, and not in a browser.
 	App bool `json:"app,omitempty"`
+	// PausedAfterRestore is true for a Mac's app that this machine keeps paused, because it was restored from an older copy. The app
+	// would delete the files that are missing here.
+	PausedAfterRestore bool `json:"paused_after_restore,omitempty"`
 	// AddedBy names the device through which the person added this one, if they did.
 	AddedBy string `json:"added_by,omitempty"`
 	// Lost is true for a revoked device whose loss has been reported.

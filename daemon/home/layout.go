@@ -117,6 +117,8 @@ const (
 	JoinedFile = "joined.json"
 	// NotifiedFile records what was reported to notify_command.
 	NotifiedFile = "notified.json"
+	// StoppedFile is written at a clean stop, once apps have been served. A copy of the home has another such file.
+	StoppedFile = "stopped"
 	// ShownFile records what was shown on the desktop.
 	ShownFile = "shown.json"
 	// PreviousPrefix starts the names of the home directories that earlier nodes were moved to.

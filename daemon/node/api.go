@@ -44,7 +44,7 @@ func (n *node) api() api.Handlers {
 	}
 	shares := newShareAdmin(n, n.gateway.URL)
 	resender := shareadmin.Resender{
-		Shares: shares, Search: n.keepers, Authors: n.authors, Engines: n.registry.Engines, HoldApps: n.appGate.Hold,
+		Shares: shares, Search: n.keepers, Authors: n.authors, Engines: n.registry.Engines,
 		Stores: rechecker{chunks: n.chunks, backups: n.backups},
 	}
 	publisher := newSitePublisher(n)

@@ -37,7 +37,7 @@ func newShareAdmin(n *node, ownURL func() string) *shareadmin.Service {
 	return shareadmin.New(shareadmin.Options{
 		Machine: n.machine, Members: n.members, Quorum: n.quorum, Proposer: n.proposer, Folders: n.registry,
 		Host: n.host, Resolve: n.history.Committed, Flush: flush, MakeDirectory: makeDirectory, Sites: sites,
-		Revocations: n.revocations, CreateFolder: n.manager.CreateFolder,
+		Revocations: n.revocations, CreateFolder: n.manager.CreateFolder, Apps: n.appGate,
 	})
 }
 

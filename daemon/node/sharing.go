@@ -30,7 +30,7 @@ type sharingLayer struct {
 	host     *host.Server // serves the guests of this cluster's folders
 	// revocations knows which machines still grant access that was taken away here.
 	revocations *site.Revocations
-	appGate     *appgate.Gate   // says when people's apps must wait
+	appGate     *appgate.Gate   // remembers what people's apps have seen
 	access      *access.Shares  // admits logins, links and devices
 	gateway     *gateway.Server // answers WebDAV and links
 	uploads     shareadmin.Uploads
@@ -68,7 +68,7 @@ func newSharingLayer(
 		Presence: network.peers.Presence, Changed: env.changes.Notify, Log: env.log,
 	})
 
-	l.appGate = newAppGate(env, stores, network, consensus, folders, storage)
+	l.appGate = newAppGate(env, stores, consensus, folders, storage)
 	l.access = access.New(accessOptions(env, stores, consensus, storage, hist, l.receiver, l.host, l.appGate))
 	l.gateway = newGateway(env, l.access, web)
 	l.uploads = shareadmin.Uploads{
@@ -100,10 +100,11 @@ func accessOptions(
 ) access.Options {
 	return access.Options{
 		Machine: stores.machine, Reader: hist.reader, Writer: hist.writer, Receiver: receiver,
-		Now: consensus.quorum.LeaderTime, CheckInformed: guests.CheckInformed, Touch: guests.Touch, ServesApps: apps.IsOpen,
+		Now: consensus.quorum.LeaderTime, CheckInformed: guests.CheckInformed, Touch: guests.Touch, Apps: apps,
 		History: hist.history.CommittedOnly(), Rewind: hist.rewind, Photos: hist.photos,
 		Alerts: consensus.alerts, Log: env.log,
 		HasLeader: func() bool { return !consensus.quorum.Leader().IsZero() },
+		Spool:     spool.Dir{Path: env.spoolDir(), Reserve: env.settings.Reserve, Cache: storage.collector},
 		Uploads: resumable.Open(spool.Dir{
 			Path: env.home.Path(home.SharedUploadsDir), Reserve: env.settings.Reserve, Cache: storage.collector,
 		}),

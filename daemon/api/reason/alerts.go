@@ -195,6 +195,11 @@ var (
 		Text:   "this machine was restored from an older copy, and got the newer changes back from {witness:quoted} at {time:date}",
 		Advice: "what was saved on it after the restore is kept too; if a folder no longer syncs on this machine, add it again",
 	})
+	RestoreSeenByApp = define2("restore_seen_by_app", text("app"), at, Message{
+		Text: "this machine was restored from an older copy: at {time:date} the app {app:quoted} had seen newer files than it has",
+		Advice: "desktop apps send their files again, and their edits appear as conflicts; switch on your other machines and " +
+			"plug in your backups, and end again any access that you had ended since that copy was made",
+	})
 	LogLost = define1("log_lost", at, Message{
 		Text:   "at {time:date} this machine found that the end of its history was missing or damaged, and carried on without it",
 		Advice: "it takes the rest from your other machines or a backup as soon as it reaches one that has it",

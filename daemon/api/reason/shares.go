@@ -90,12 +90,6 @@ var (
 
 // Why a machine keeps people's apps waiting.
 var (
-	AppsAwaitHistory = define1("apps_await_history", nodes, Message{
-		Text: "people's apps are paused, because this machine lacks history that is on {nodes}, " +
-			"and they would delete the files that are missing here",
-		Advice: "keep {nodes} switched on and connected; if this does not end, run `lockstep recover --restored`, " +
-			"which makes the apps send those files again",
-	})
 	AppsAwaitStart = define("apps_await_start", Message{
 		Text:   "people's apps are paused, because this machine has not caught up since it started",
 		Advice: "switch on or reconnect your other machines; if they are gone for good, run `lockstep recover`",

@@ -16,7 +16,6 @@ func TestNoticesOfBrokenProtectionAreProblems(t *testing.T) {
 		reason.GCBlocked(reason.VersionsAffected([]string{"docs:a@1"}, missing)): 1,
 		reason.HistoryDiskFull("docs"):                                           1,
 		reason.AppFilesLost("sam", 2):                                            1,
-		reason.AppsAwaitHistory([]string{"laptop"}):                              1,
 		reason.DriveSavesRefused("docs", "no"):                                   1,
 		reason.SiteUnaware("nas"):                                                1,
 		reason.ChunksRepaired(2):                                                 0,

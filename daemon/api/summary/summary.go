@@ -318,7 +318,7 @@ var brokenProtection = []reason.Kind{
 	// Content that was stored is gone.
 	reason.ChunksMissing, reason.AppFilesLost,
 	// Saves do not reach history.
-	reason.DriveSavesRefused, reason.AppsAwaitHistory, reason.DevicesUnserved,
+	reason.DriveSavesRefused, reason.DevicesUnserved,
 	// Access that was taken away still works.
 	reason.SiteUnaware,
 }

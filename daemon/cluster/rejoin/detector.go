@@ -295,22 +295,6 @@ func (d *Detector) Diverged() []id.Node {
 	return d.online(func(r relation) bool { return r != compatible })
 }
 
-// Ahead returns the members that are known to have history which this node lacks, and will not get through the log.
-// A witness stays in the result when it goes offline or is removed, because this node has forgotten that history all
-// the same. A member that has merely forked does not, since it may be the one that is wrong.
-func (d *Detector) Ahead() (nodes []id.Node) {
-	d.mu.Lock()
-	findings := maps.Clone(d.findings)
-	d.mu.Unlock()
-	for node, f := range findings {
-		hasOtherBranch := f.relation == forked && !f.abandoned && d.opts.Peers.Online(node)
-		if f.relation == forgotten || hasOtherBranch {
-			nodes = append(nodes, node)
-		}
-	}
-	return nodes
-}
-
 // online returns the online members whose relation matches.
 func (d *Detector) online(match func(relation) bool) []id.Node {
 	var nodes []id.Node

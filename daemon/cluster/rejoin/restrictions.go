@@ -3,7 +3,6 @@ package rejoin
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -29,8 +27,6 @@ type carriedRestrictions struct {
 	Admitter id.Node `json:"admitter"`
 	// RemovedOthers is true if it had removed all other machines at once, and not each for a reason of its own.
 	RemovedOthers bool `json:"removed_others,omitempty"`
-	// Shown is no restriction, but must be dealt with at the same time: before the node serves anyone.
-	Shown []shownFolder `json:"shown,omitempty"`
 }
 
 // noteRestrictions stores the restrictions of the history that the node is about to leave, for Restrict.
@@ -58,12 +54,8 @@ func (n *stoppedNode) noteRestrictions(db *local.DB, admitter id.Node) error {
 		if _, err := os.Lstat(contactsFile(n.home)); err != nil {
 			r.Rights = nil
 		}
-		shown, err := shownFolders(v)
-		if err != nil {
-			return err
-		}
 		note, err := json.Marshal(carriedRestrictions{
-			Restrictions: r, Key: n.self, Admitter: admitter, RemovedOthers: last.RemovedOthers, Shown: shown,
+			Restrictions: r, Key: n.self, Admitter: admitter, RemovedOthers: last.RemovedOthers,
 		})
 		if err != nil {
 			return err
@@ -73,7 +65,7 @@ func (n *stoppedNode) noteRestrictions(db *local.DB, admitter id.Node) error {
 }
 
 // Restrictor makes the revocations and removals of the history that a node has left hold in the one that it has
-// joined. It also renews the data fingerprints, if that history lacks what people's apps have seen. All fields are required.
+// joined. All fields are required.
 type Restrictor struct {
 	Local    *local.DB
 	Machine  *meta.StateMachine
@@ -110,23 +102,7 @@ func (r Restrictor) Restrict(ctx context.Context) error {
 			return fmt.Errorf("repeat a revocation: %w", err)
 		}
 	}
-	if err := r.renewFingerprints(ctx, carried.Shown); err != nil {
-		if ctx.Err() != nil {
-			return nil
-		}
-		return fmt.Errorf("renew the data fingerprints: %w", err)
-	}
 	return r.Local.SetNote(restrictionsNote, nil, true)
-}
-
-func (r Restrictor) renewFingerprints(ctx context.Context, shown []shownFolder) error {
-	v := r.Machine.View()
-	isNeeded, err := needsRenewal(v, shown)
-	if err = errors.Join(err, v.Close()); err != nil || !isNeeded {
-		return err
-	}
-	_, err = r.Proposer.Do(ctx, command.ShareCmd{Op: command.PersonRenew})
-	return err
 }
 
 func (r Restrictor) findMissing(carried carriedRestrictions) (none meta.Narrowing, _ map[id.Folder]string, _ error) {

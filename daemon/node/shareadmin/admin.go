@@ -21,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
+	"github.com/lockstep-sync/lockstep/daemon/web/appgate"
 	"github.com/lockstep-sync/lockstep/daemon/web/site"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
@@ -60,6 +61,7 @@ type Options struct {
 	CreateFolder func(ctx context.Context, name, directory string) (id.Folder, error)
 	Sites        *site.Finder
 	Revocations  *site.Revocations
+	Apps         *appgate.Gate
 }
 
 // Service handles the owner's operations on shares. It is safe for concurrent use.

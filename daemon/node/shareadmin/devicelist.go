@@ -63,6 +63,7 @@ func (l deviceList) devices(match func(meta.Share) bool) ([]device, error) {
 			Created: first.Created, CreatedBy: first.CreatedBy, Person: first.Person, AddedBy: first.Device,
 			App: own[0].Kind == command.ShareApp, Folders: folders[cmp.Or(own[0].Person, deviceID)],
 		}
+		d.PausedAfterRestore = d.App && l.shares.opts.Apps.IsPaused(deviceID)
 		for _, share := range own {
 			d.Links += links[share.ID]
 			if last, _ := l.shares.opts.Host.LastContact(share.ID); last.After(d.LastContact) {

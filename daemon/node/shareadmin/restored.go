@@ -39,8 +39,6 @@ type Resender struct {
 	Authors author.Source
 	// Engines returns the engines of the folders that this machine syncs.
 	Engines func() map[id.Folder]*folder.Engine
-	// HoldApps is appgate.Gate.Hold.
-	HoldApps func(context.Context, func() error) error
 }
 
 // Restored handles api.OpRestored. New fingerprints make the apps send the files that history does not list. The files
@@ -69,29 +67,18 @@ func (r Resender) Restored(ctx context.Context, _ api.RestoredRequest) (restored
 	if err != nil {
 		return restored, fmt.Errorf("look for lost files: %w", err)
 	}
-	if len(removals) == 0 {
-		return restored, nil
+	for _, removal := range removals {
+		isAccepted, err := r.submit(ctx, removal)
+		if err != nil {
+			return restored, err
+		}
+		if isAccepted {
+			restored.Removed += len(removal.Changes)
+		} else {
+			restored.Incomplete = true
+		}
 	}
-	err = r.HoldApps(ctx, func() error {
-		// The hold may have cut short a sync that was acting on the first renewal. That app needs another one, even if
-		// no removal is accepted.
-		if err := r.renew(ctx); err != nil {
-			return err
-		}
-		for _, removal := range removals {
-			isAccepted, err := r.submit(ctx, removal)
-			if err != nil {
-				return err
-			}
-			if isAccepted {
-				restored.Removed += len(removal.Changes)
-			} else {
-				restored.Incomplete = true
-			}
-		}
-		return nil
-	})
-	return restored, err
+	return restored, nil
 }
 
 func (r Resender) renew(ctx context.Context) error {
@@ -118,7 +105,7 @@ func (r Resender) planRemovals(ctx context.Context, result *api.Restored) (remov
 	if err != nil {
 		return nil, err
 	}
-	for f, shares := range folders {
+	for f := range folders {
 		lost, isKnown, err := r.lostFiles(ctx, v.In(f))
 		if err != nil {
 			return nil, err
@@ -134,8 +121,7 @@ func (r Resender) planRemovals(ctx context.Context, result *api.Restored) (remov
 				return nil, err
 			}
 		}
-		mustWait := len(lost) > 0 && hasSuspendedMount(shares)
-		if !isKnown || mustWait {
+		if !isKnown {
 			result.Incomplete = true
 			continue
 		}
@@ -150,17 +136,6 @@ func (r Resender) readAgain(ctx context.Context, f id.Folder) error {
 		return err
 	}
 	return r.Search.RetryBackups(ctx, f)
-}
-
-// hasSuspendedMount reports whether one of the shares is suspended, and is not a person's own folder. That person's
-// apps could use up the new fingerprint without seeing inside the folder, and would later follow the removal.
-func hasSuspendedMount(shares []meta.Share) bool {
-	for _, s := range shares {
-		if s.Suspended && !s.IsPerson() {
-			return true
-		}
-	}
-	return false
 }
 
 // lostFiles returns the current files whose content no machine or backup has. isKnown is false if this machine lacks

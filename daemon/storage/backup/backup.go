@@ -101,8 +101,6 @@ type backup struct {
 	session  *session // nil while the backup is not open
 	failure  error
 	progress progress
-	// hasResult is true once an attempt to open the backup has ended, in any way.
-	hasResult bool
 }
 
 func newBackup(s *Service, c Config) *backup {
@@ -160,11 +158,9 @@ func (r *backup) update(change func(*progress)) error {
 
 // setFailure records why the backup does not work, or nil.
 func (r *backup) setFailure(err error) {
-	r.noteAhead(err)
 	r.mu.Lock()
 	old := r.failure
 	r.failure = err
-	r.hasResult = true
 	r.mu.Unlock()
 	switch {
 	case codeOf(old) == codeOf(err):

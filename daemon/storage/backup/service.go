@@ -94,9 +94,6 @@ type Service struct {
 	mu      sync.Mutex
 	backups []*backup
 
-	// ahead maps the ID of each backup that Ahead reports to its name.
-	ahead sync.Map
-
 	supersessionMu sync.Mutex
 	supersession   peers.Supersession
 }

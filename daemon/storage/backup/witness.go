@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -26,44 +25,6 @@ var (
 	errNotOwnSnapshot = errors.New("this machine has not signed the backup's newest snapshot")
 	errNothingNewer   = errors.New("the backup's newest snapshot does not have the history that it claims")
 )
-
-// AllTried reports whether each backup that this node writes has been compared with its history since the start, or
-// has failed to open.
-func (s *Service) AllTried() bool {
-	isUntried := func(r *backup) bool {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		return !r.hasResult
-	}
-	return s.find(isUntried) == nil
-}
-
-// noteAhead keeps Ahead up to date, given why the backup does not work, or nil. A backup stays ahead when it is
-// unplugged, removed or replaced, because none of that brings back the history that it has.
-func (r *backup) noteAhead(failure error) {
-	switch {
-	case failure == nil:
-		r.service.ahead.Delete(r.ID)
-	case errors.Is(failure, repository.ErrAhead):
-		r.service.ahead.Store(r.ID, r.Name)
-	}
-}
-
-// Ahead returns the names of the backups that are known to have history which the cluster lacks. It includes those
-// that online members report.
-func (s *Service) Ahead() (names []string) {
-	for _, name := range s.ahead.Range {
-		names = append(names, name.(string))
-	}
-	for _, member := range s.opts.Members.Nodes() {
-		for _, st := range s.statesOf(member) {
-			if st.Problem == reason.BackupAhead.Code() && id.CheckName(st.Name) == nil {
-				names = append(names, st.Name)
-			}
-		}
-	}
-	return names
-}
 
 // signSnapshot implements repository.Options.Sign.
 func (s *Service) signSnapshot(rows id.Digest) []byte {

@@ -34,8 +34,8 @@ func (n *Namespace) Version(p id.Path, dir api.DriveEntry) (version id.Digest, o
 	if err != nil {
 		return id.Digest{}, false, err
 	}
-	if n.IsApp() {
-		parts += n.Fingerprint()
+	if n.visit != nil {
+		parts += n.visit.Epoch()
 	}
 	if p == "" {
 		for _, mount := range n.mounts {
@@ -120,13 +120,12 @@ func (n *Namespace) Person() (name, label string) {
 	return person.Name, person.Label
 }
 
-// Fingerprint returns the meta.Share.DataFingerprint of an app's person.
+// Fingerprint returns an app's data fingerprint. Only a desktop app acts on it; see package appgate.
 func (n *Namespace) Fingerprint() string {
-	var mounts []meta.Share
-	for _, mount := range n.mounts {
-		mounts = append(mounts, mount.share)
+	if n.visit != nil {
+		return n.visit.Fingerprint()
 	}
-	return n.root.share.DataFingerprint(mounts...)
+	return n.root.share.DataFingerprint()
 }
 
 // person returns the record of an app's person. That of n.root has the name of the app instead of theirs.

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
+	"github.com/lockstep-sync/lockstep/daemon/web/appgate"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -32,6 +33,8 @@ type Namespace struct {
 	root       *Access
 	// mounts includes the suspended ones. An app would delete its copy of a folder that a listing left out.
 	mounts []*Access
+	// visit is set by AdmitDesktop.
+	visit *appgate.Visit
 }
 
 // place is what a path of a Namespace resolves to.
@@ -59,7 +62,7 @@ func (s *Shares) WebDAV(user, password string) (*Namespace, error) {
 }
 
 func (s *Shares) admitApp(user, password string) (*Namespace, error) {
-	isServed := s.opts.ServesApps() // Ask first, or the view could be from before the machine had caught up.
+	isServed := s.opts.Apps.IsOpen() // Ask first, or the view could be from before the machine had caught up.
 	v := s.opts.Machine.View()
 	defer v.Close()
 	app, ok, err := v.Shares().OfSecret(command.ShareApp, id.Sum([]byte(password)))
@@ -140,7 +143,7 @@ func (n *Namespace) Explain(err error) error {
 	if n.IsApp() && errors.Is(err, ErrSuspended) {
 		return errAppPaused
 	}
-	return err
+	return explainGate(err)
 }
 
 // resolve returns the folder that has p. A mount has only its exact name. If it answered to other spellings, a file

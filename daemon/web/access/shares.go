@@ -21,8 +21,10 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/history/catalog"
 	"github.com/lockstep-sync/lockstep/daemon/history/rewind"
+	"github.com/lockstep-sync/lockstep/daemon/home/spool"
 	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
+	"github.com/lockstep-sync/lockstep/daemon/web/appgate"
 	"github.com/lockstep-sync/lockstep/daemon/web/resumable"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -67,8 +69,9 @@ type Options struct {
 	Now func() time.Time
 	// CheckInformed fails if this machine cannot be expected to know of a revocation.
 	CheckInformed func(*meta.View) error
-	// ServesApps is false while this machine may show an older state than a person's app has seen.
-	ServesApps func() bool
+	Apps          *appgate.Gate
+	// Spool takes the uploads that may be echoes.
+	Spool spool.Dir
 	// Touch records that a share is in use.
 	Touch func(command.ShareID)
 	// History must have neither queued saves nor checkpoints.

@@ -23,19 +23,33 @@ const maxDroppedBytes = 32 << 20
 // own metadata. An app's file is never dropped, because the app would delete its own copy once a listing lacks it.
 func (c *call) mayDrop() bool { return !c.files.IsApp() && ignore.IsDesktopMetadata(c.path) }
 
-func (c *call) put(target *api.DriveEntry) error {
+func (c *call) put() error {
 	if c.r.Header.Get("Content-Range") != "" {
 		return errPartialPut
 	}
 	body := &upload{body: c.r.Body, atEnd: c.checkMatchAgain}
-	err := c.save(target, body, c.r.ContentLength)
+	err := c.receive(body, c.r.ContentLength)
 	if body.failure != nil {
 		return body.failure
 	}
 	return err
 }
 
-// save gives the request's path the content data, whose size is -1 if it is not known.
+// receive gives the request's path the content data, whose size is -1 if it is not known.
+func (c *call) receive(data io.Reader, size int64) error {
+	if c.desktop != nil {
+		target, err := c.find(c.path)
+		if err != nil {
+			return err
+		}
+		if target == nil && c.r.Header.Get("If-Match") == "" {
+			return c.saveNew(data, size)
+		}
+	}
+	return c.write(func(target *api.DriveEntry) error { return c.save(target, data, size) })
+}
+
+// save is receive for a client that may write. target is what the path has now.
 func (c *call) save(target *api.DriveEntry, data io.Reader, size int64) error {
 	if target != nil && target.Kind == api.DriveDirectory {
 		return errExists
@@ -43,38 +57,50 @@ func (c *call) save(target *api.DriveEntry, data io.Reader, size int64) error {
 	if err := c.checkConditions(target, c.path); err != nil {
 		return err
 	}
+	saved, err := c.store(c.path, target, data, size)
+	mayNotCreate := target == nil && access.IsProtected(err)
+	isUnwanted := mayNotCreate || hasCode(err, reason.DriveIgnored.Code())
+	if isUnwanted && c.mayDrop() {
+		return c.dropUpload()
+	}
+	if err != nil {
+		return err
+	}
+	c.answerSaved(saved, target)
+	return nil
+}
+
+// store commits the data of an upload at path. base is what the client has seen there.
+func (c *call) store(path id.Path, base *api.DriveEntry, data io.Reader, size int64) (none api.DriveEntry, _ error) {
 	// With Base, an edit that someone else makes during the upload becomes a conflict and is kept.
-	change := api.DriveChange{Action: api.DriveSave, Path: api.RawPath(c.path), Base: target, Size: size}
-	if target == nil {
+	change := api.DriveChange{Action: api.DriveSave, Path: api.RawPath(path), Base: base, Size: size}
+	if base == nil {
 		change.Base = &api.DriveEntry{} // So is a file that someone else creates.
 	}
-	change.Exclusive = c.r.Header.Get("If-None-Match") == "*"
+	change.Exclusive = c.r.Header.Get("If-None-Match") == "*" && path == c.path
 	if text := c.r.Header.Get("X-OC-Mtime"); text != "" {
 		var ok bool
 		if change.ModTime, ok = parseUnixTime(text); !ok {
-			return errBadHeader
+			return none, errBadHeader
 		}
 	}
 	saved, err := c.create(change, data)
-	mayNotCreate := target == nil && access.IsProtected(err)
-	isUnwanted := mayNotCreate || hasCode(err, reason.DriveIgnored.Code())
 	switch {
-	case isUnwanted && c.mayDrop():
-		return c.dropUpload()
 	case hasCode(err, reason.DriveExists.Code()) && change.Exclusive:
-		return errPrecondition
+		return none, errPrecondition
 	case isMissing(err):
-		return errNoParent
-	case err != nil:
-		return err
+		return none, errNoParent
 	}
+	return saved, err
+}
+
+func (c *call) answerSaved(saved api.DriveEntry, replaced *api.DriveEntry) {
 	c.w.Header().Set("ETag", etag(saved))
 	c.identify(saved)
-	if !change.ModTime.IsZero() {
+	if c.r.Header.Get("X-OC-Mtime") != "" {
 		c.w.Header().Set("X-OC-Mtime", "accepted")
 	}
-	c.answerWritten(target)
-	return nil
+	c.answerWritten(replaced)
 }
 
 // identify tells an app the ID of what it has just written.
@@ -161,7 +187,7 @@ func (c *call) mkcol(target *api.DriveEntry) error {
 // directories above that path. When someone deletes a directory, that client may keep it for the sake of its conflict
 // copies. It then sends new files there without making the directory again, and would be refused forever.
 func (c *call) create(change api.DriveChange, data io.Reader) (api.DriveEntry, error) {
-	if c.isNextcloud() && strings.Contains(c.r.UserAgent(), "mirall/") { // That is the client's own name for itself.
+	if c.desktop != nil {
 		if err := c.makeDirectories(id.Path(change.Path).Dir()); err != nil {
 			return api.DriveEntry{}, err
 		}

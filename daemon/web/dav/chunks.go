@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home/spool"
 	"github.com/lockstep-sync/lockstep/daemon/web/resumable"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -137,7 +136,7 @@ func (c *call) finishUpload(upload resumable.Chunked) error {
 		if err := c.files.CheckActive(destination); err != nil {
 			return err
 		}
-		return put.write(func(target *api.DriveEntry) error { return put.save(target, data, size) })
+		return put.receive(data, size)
 	})
 	if status, _ := describe(c.files.Explain(fromUploads(err))); err != nil && status < http.StatusInternalServerError {
 		_ = upload.Discard() // It may not exist.

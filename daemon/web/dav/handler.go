@@ -23,6 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
+	"github.com/lockstep-sync/lockstep/daemon/web/appgate"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -155,9 +156,9 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, files *access.Na
 	}
 	c := &call{w: w, r: r, root: root, path: path, files: files, locks: &s.locks, publicURL: h.publicURL(), origin: origin}
 	if strings.HasPrefix(root, uploadsRoot) {
-		return c.runUpload()
+		return c.runForDesktop(c.runUpload)
 	}
-	return c.run()
+	return c.runForDesktop(c.run)
 }
 
 // enter returns the session of a login, or nil if that has too many requests.
@@ -202,6 +203,10 @@ type call struct {
 	locks     *lockTable
 	publicURL string
 	origin    string
+	// desktop is nil unless the client is the sync engine of Nextcloud's desktop app. isSyncListing is true once the request
+	// is known to list a directory for that.
+	desktop       *appgate.Visit
+	isSyncListing bool
 }
 
 func (c *call) isNextcloud() bool { return c.root != plainRoot }
@@ -219,8 +224,11 @@ func (c *call) run() error {
 	case "PROPFIND":
 		return c.propfind()
 	case http.MethodPut:
-		return c.write(c.put)
+		return c.put()
 	case "MKCOL":
+		if isEcho, err := c.answerEchoedDirectory(); isEcho || err != nil {
+			return err
+		}
 		return c.write(c.mkcol)
 	case http.MethodDelete:
 		return c.write(c.remove)
@@ -253,6 +261,17 @@ func (c *call) options() {
 
 // write runs a method that a reader may not use, with what the path has now.
 func (c *call) write(method func(target *api.DriveEntry) error) error {
+	if err := c.checkWritable(); err != nil {
+		return err
+	}
+	target, err := c.find(c.path)
+	if err != nil {
+		return err
+	}
+	return method(target)
+}
+
+func (c *call) checkWritable() error {
 	if !c.files.CanWrite("") {
 		return errReadOnly
 	}
@@ -261,11 +280,7 @@ func (c *call) write(method func(target *api.DriveEntry) error) error {
 	if !hasDestination && !c.files.CanWrite(c.path) {
 		return errReadOnlyIn
 	}
-	target, err := c.find(c.path)
-	if err != nil {
-		return err
-	}
-	return method(target)
+	return nil
 }
 
 // find returns the entry at path, or nil if the login sees none.

@@ -80,7 +80,15 @@ func (c *call) propfind() error {
 	if !slices.Contains([]string{"0", "1", depthInfinity}, depth) {
 		return errBadHeader
 	}
+	if depth == "1" {
+		if err := c.beginListing(q); err != nil {
+			return err
+		}
+	}
 	target, err := c.find(c.path)
+	if err == nil && target == nil && depth == "0" { // The desktop client asks about each directory that it has made.
+		target, err = c.echoedDirectory()
+	}
 	if err != nil {
 		return err
 	}
@@ -111,6 +119,9 @@ func (c *call) list(l *listing, q query, target api.DriveEntry, withChildren boo
 		if err := c.files.List(c.r.Context(), c.path, addChild); err != nil {
 			return err
 		}
+	}
+	if err := c.endListing(); err != nil {
+		return err
 	}
 	return l.end()
 }

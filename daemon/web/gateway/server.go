@@ -2,7 +2,7 @@
 // [Entrance].
 //
 // Its clients are not trusted. It limits their connections, their slowness and their wrong secrets,
-// sets no cookies, and by default lets a browser execute nothing that it sends.
+// and by default lets a browser execute nothing that it sends.
 package gateway
 
 import (

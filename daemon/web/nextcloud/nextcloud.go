@@ -96,12 +96,13 @@ func status(w http.ResponseWriter, _ *http.Request) {
 
 // capabilities is the same for everyone. Within each group that it names, Android's app requires all of these keys.
 //
-// It leaves out uploadConflictFiles, so the desktop client keeps its conflict copies to itself. Otherwise two computers
-// of one person make copies with the same name after a recovery, and the second then crashes or never finishes a sync.
+// With uploadConflictFiles, the desktop client sends the version that it has set aside in a conflict, or after a restore.
 func capabilities(w http.ResponseWriter, r *http.Request) {
 	succeed(w, r, object{
 		"version": object{"major": majorVersion, "minor": 0, "micro": 0, "string": version, "edition": "", "extendedSupport": true},
 		"capabilities": object{
+			"uploadConflictFiles": true,
+
 			"core":  object{"pollinterval": 60, "webdav-root": "remote.php/webdav"},
 			"dav":   object{"chunking": "1.0"},
 			"files": object{"bigfilechunking": true},

@@ -74,11 +74,16 @@ function usage({ pair_by, last_contact }) {
   return last_contact ? `Last used ${ago(last_contact)}` : "No recent use";
 }
 
+const AFTER_RESTORE =
+  "The server was restored from an older copy, and this Mac may have files that it lacks. " +
+  "Copy your recent files out of the app's folder, remove the account from the app, and connect again.";
+
 /** @param {{device: Api.Device, all: Api.Device[]}} props */
 function DeviceRow({ device, all }) {
   const { app, current, pair_by } = device;
   const title = deviceTitle(device);
-  const isPaused = device.state === "suspended";
+  const isSuspended = device.state === "suspended";
+  const isPaused = isSuspended || device.paused_after_restore;
   const remove = () => (current ? openDialog(SignOutDialog) : openDialog(RemoveDialog, { device, all }));
   return html`<li>
     <span class="tile ${current ? "info" : "neutral"}"
@@ -93,7 +98,8 @@ function DeviceRow({ device, all }) {
       </div>
       <p class="muted">${origin(device, all)}</p>
       ${!current && html`<p class="muted">${usage(device)}</p>`}
-      ${isPaused && html`<p>If you still have it, remove it here and add it again.</p>`}
+      ${isSuspended && html`<p>If you still have it, remove it here and add it again.</p>`}
+      ${device.paused_after_restore && html`<p>${AFTER_RESTORE}</p>`}
     </div>
     <button aria-label="Remove ${title}" onClick=${remove}>Remove</button>
   </li>`;

@@ -1,0 +1,308 @@
+package node
+
+import (
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
+
+// restart stops the server, calls whileOff, and serves WebDAV from the new run.
+func (f *appFixture) restart(whileOff func(home string)) {
+	home := string(f.n.home)
+	f.stop()
+	whileOff(home)
+	f.start(home)
+	f.shares = f.n.access
+	f.address = f.serveGatewayWith(f.filesApp)
+	waitUntil(f.t, "apps are served", f.n.appGate.IsOpen)
+}
+
+// snapshot copies the server's home, and returns a function that puts the copy back.
+func (f *appFixture) snapshot() (restore func(home string)) {
+	image := filepath.Join(f.t.TempDir(), "image")
+	f.restart(func(home string) { f.must(os.CopyFS(image, os.DirFS(home))) })
+	return func(home string) {
+		f.must(os.RemoveAll(home))
+		f.must(os.CopyFS(home, os.DirFS(image)))
+		f.must(filepath.WalkDir(home, func(p string, _ os.DirEntry, err error) error {
+			return errors.Join(err, os.Chmod(p, 0o700))
+		}))
+	}
+}
+
+func (f *appFixture) countRestoreAlerts() (count int) {
+	status, err := f.n.reporter.Status(f.ctx, api.StatusRequest{})
+	f.must(err)
+	for _, alert := range status.Alerts {
+		if alert.Cause.Is(reason.RestoreSeenByApp) {
+			count++
+		}
+	}
+	return count
+}
+
+// desktop sends the requests of Nextcloud's desktop client.
+type desktop struct {
+	davApp
+	headers []string
+	// keepsCookies is false for nextcloudcmd.
+	keepsCookies bool
+	cookie       string
+}
+
+func (f *appFixture) addDesktop(name string, keepsCookies bool) *desktop {
+	headers := []string{"User-Agent: Mozilla/5.0 (Linux) mirall/3.7.3"}
+	d := &desktop{davApp: f.addApp("samira", name), headers: headers, keepsCookies: keepsCookies}
+	d.beginSync()
+	d.beginSync()
+	return d
+}
+
+func (d *desktop) do(status int, method, path, body string, headers ...string) httpAnswer {
+	d.t.Helper()
+	got := d.ask(status, method, filesRoot+path, body, slices.Concat(d.headers, headers, []string{"Cookie: " + d.cookie})...)
+	if given := got.header.Get("Set-Cookie"); given != "" && d.keepsCookies {
+		d.cookie, _, _ = strings.Cut(given, ";")
+	}
+	return got
+}
+
+func askFor(properties string) string {
+	return `<d:propfind xmlns:d="DAV:" xmlns:oc="http://owncloud.org/ns"><d:prop>` + properties + `</d:prop></d:propfind>`
+}
+
+// firstProperty returns the value of a property of the listed directory itself.
+func (a httpAnswer) firstProperty(name string) string {
+	_, rest, _ := strings.Cut(a.body, ":"+name+">")
+	value, _, _ := strings.Cut(rest, "<")
+	return value
+}
+
+// beginSync lists the root, and returns the data fingerprint.
+func (d *desktop) beginSync() string {
+	d.t.Helper()
+	return d.do(207, "PROPFIND", "", askFor("<d:getetag/><oc:data-fingerprint/>"), "Depth: 1").firstProperty("data-fingerprint")
+}
+
+func (d *desktop) poll() string {
+	d.t.Helper()
+	return d.do(207, "PROPFIND", "", askFor("<d:getetag/>"), "Depth: 0").firstProperty("getetag")
+}
+
+func (d *desktop) wantRenewal(isWanted bool, when string, event func()) {
+	d.t.Helper()
+	before := d.beginSync()
+	event()
+	if isRenewed := d.beginSync() != before; isRenewed != isWanted {
+		d.t.Errorf("%s: the fingerprint is renewed: %t", when, isRenewed)
+	}
+}
+
+func (f *appFixture) renewFingerprints() {
+	_, err := api.OpRestored.Call(f.ctx, f.n.api(), api.RestoredRequest{})
+	f.must(err)
+}
+
+func TestDesktopProvesARestore(t *testing.T) {
+	f := newAppFixture(t)
+	pc, idle := f.addDesktop("pc", true), f.addDesktop("idle", true)
+	restore := f.snapshot()
+	known := []string{pc.beginSync(), idle.beginSync()}
+	for round := range 2 { // The same snapshot is restored twice.
+		pc.do(201, "PUT", "diary", "mine")
+		outdated := pc.cookie
+		f.restart(restore)
+		for _, d := range []*desktop{pc, idle} {
+			fingerprint := d.beginSync()
+			if slices.Contains(known, fingerprint) {
+				t.Errorf("round %d: a fingerprint has returned", round)
+			}
+			known = append(known, fingerprint)
+		}
+		idle.wantRenewal(false, "a request that was on its way", func() {
+			pc.cookie = outdated
+			pc.poll()
+		})
+		if got := f.countRestoreAlerts(); got != 1 {
+			t.Errorf("round %d: the owner has %d alerts", round, got)
+		}
+	}
+}
+
+func TestDesktopGetsANewFingerprintInDoubt(t *testing.T) {
+	f := newAppFixture(t)
+	window, command := f.addDesktop("pc", true), f.addDesktop("script", false)
+	restart := func() { f.restart(func(string) {}) }
+	command.wantRenewal(false, "a restart", restart)
+	command.wantRenewal(true, "a copy of the home", func() { f.restart(f.snapshot()) })
+	command.wantRenewal(true, "a copy, and then a restart", func() {
+		f.restart(f.snapshot())
+		restart()
+	})
+	window.wantRenewal(false, "a copy that the cookie vouches for", func() { f.restart(f.snapshot()) })
+	window.wantRenewal(true, "a copy, and an earlier cookie", func() {
+		earlier := window.cookie
+		window.do(201, "PUT", "diary", "mine")
+		window.cookie = earlier
+		f.restart(f.snapshot())
+	})
+	window.wantRenewal(false, "a cookie that was made up", func() { window.cookie = "lockstep_seen=a.AAAA.b" })
+	if got := f.countRestoreAlerts(); got != 0 {
+		t.Errorf("the owner has %d alerts", got)
+	}
+}
+
+func TestDesktopEchoBringsNothingBack(t *testing.T) { checkEchoes(t, true) }
+
+func TestDesktopEchoIsNoErrorInAReadOnlyFolder(t *testing.T) { checkEchoes(t, false) }
+
+func checkEchoes(t *testing.T, canWrite bool) {
+	f := newAppFixture(t)
+	kim := f.addApp("kim", "pc")
+	pc := f.addDesktop("pc", true)
+	kim.want(201, "MKCOL", "docs/trip", "")
+	for _, name := range []string{"docs/trip/rome", "docs/trip/oslo", "docs/plan.txt"} {
+		kim.want(201, "PUT", name, "first")
+	}
+	f.setPerson(api.PersonSetRequest{Folders: []api.DeviceFolder{{Name: "docs", Write: canWrite}}})
+	pc.beginSync()
+	kim.want(204, "DELETE", "docs/trip", "")
+	kim.want(204, "PUT", "docs/plan.txt", "later")
+	f.renewFingerprints()
+
+	head := f.headOf("docs")
+	for sync := range 3 { // Version 3.7 repeats this for as long as another file fails.
+		pc.beginSync()
+		before := pc.poll()
+		pc.do(201, "MKCOL", "docs/trip", "")
+		pc.do(207, "PROPFIND", "docs/trip", askFor("<oc:permissions/>"), "Depth: 0")
+		pc.do(201, "PUT", "docs/trip/rome", "first")
+		pc.do(201, "PUT", "docs/plan%20(conflicted%20copy%20Samira%202027-01-10%20101500).txt", "first")
+		if mustLookAgain := pc.poll() != before; mustLookAgain != (sync == 0) {
+			t.Errorf("after sync %d, the client looks again: %t", sync, mustLookAgain)
+		}
+	}
+	if f.headOf("docs") != head {
+		t.Error("an echo was committed")
+	}
+	if !canWrite {
+		pc.do(403, "PUT", "docs/trip/rome", "other")
+		return
+	}
+	pc.do(201, "PUT", "docs/trip/rome", "other") // This makes the directory again.
+	pc.do(201, "PUT", "docs/trip/oslo", "first")
+	kim.wantListing("docs/trip", "rome")
+	if got := kim.want(200, "GET", "docs/trip/rome", "").body; got != "other" {
+		t.Errorf("a file of the same size was saved as %q", got)
+	}
+}
+
+func TestDesktopCanPutADeletedFileBack(t *testing.T) {
+	f := newAppFixture(t)
+	kim, pc := f.addApp("kim", "pc"), f.addDesktop("pc", true)
+	kim.want(201, "PUT", "docs/theirs", "text")
+	pc.do(201, "PUT", "docs/mine", "text")
+	kim.want(204, "DELETE", "docs/theirs", "")
+	pc.beginSync()
+	pc.do(204, "DELETE", "docs/mine", "")
+
+	pc.beginSync()
+	for _, name := range []string{"docs/theirs", "docs/mine"} {
+		pc.do(201, "PUT", name, "text")
+		kim.want(200, "GET", name, "")
+	}
+}
+
+func TestDesktopsConflictedCopyIsOneConflict(t *testing.T) {
+	f := newAppFixture(t)
+	pc, mac := f.addDesktop("pc", true), f.addDesktop("mac", true)
+	const mark = "%20(conflicted%20copy%20Samira%202027-01-10%20101500)"
+	pc.do(201, "PUT", "docs/thesis.txt", "draft")
+	for _, d := range []*desktop{pc, mac, pc} {
+		d.do(201, "PUT", "docs/thesis"+mark+".txt", "the final text")
+	}
+	var conflicts []api.Conflict
+	f.must(api.OpConflicts.Call(f.ctx, f.n.api(), api.ConflictsRequest{}, func(c api.Conflict) error {
+		conflicts = append(conflicts, c)
+		return nil
+	}))
+	if len(conflicts) != 1 || conflicts[0].Path != "thesis.txt" {
+		t.Fatalf("the conflicts are %+v", conflicts)
+	}
+	if got := pc.do(200, "GET", "docs/"+strings.ReplaceAll(conflicts[0].CopyPath, " ", "%20"), "").body; got != "the final text" {
+		t.Errorf("the copy has %q", got)
+	}
+	pc.do(201, "PUT", "docs/orphan"+mark, "alone")
+	pc.do(200, "GET", "docs/orphan"+mark, "")
+}
+
+func TestDesktopRecoversUntilItsFilesFit(t *testing.T) {
+	f := newAppFixture(t)
+	pc := f.addDesktop("pc", true)
+	film := strings.Repeat("x", 2<<20)
+	f.setPerson(api.PersonSetRequest{Limit: new(int64(1 << 20))})
+	f.renewFingerprints()
+	pc.wantRenewal(false, "a refused name", func() { pc.do(403, "PUT", "docs/.lockstepignore", "x") })
+	pc.wantRenewal(true, "a file over the limit", func() { pc.do(http.StatusInsufficientStorage, "PUT", "film", film) })
+	pc.wantRenewal(true, "a sync that does not try it", func() {})
+	f.setPerson(api.PersonSetRequest{Limit: new(int64(8 << 20))})
+	pc.wantRenewal(false, "the file has arrived", func() { pc.do(201, "PUT", "film", film) })
+}
+
+func TestDesktopCannotFinishASyncAcrossARenewal(t *testing.T) {
+	f := newAppFixture(t)
+	pc := f.addDesktop("pc", true)
+	f.renewFingerprints()
+	pc.do(503, "PROPFIND", "docs", askFor("<d:getetag/>"), "Depth: 1")
+	pc.beginSync()
+	pc.do(207, "PROPFIND", "docs", askFor("<d:getetag/>"), "Depth: 1")
+}
+
+// A sync skips a suspended folder, so the client must be told again when that is resumed.
+func TestDesktopGetsANewFingerprintWhenAFolderIsResumed(t *testing.T) {
+	f := newAppFixture(t)
+	pc := f.addDesktop("pc", true)
+	before := pc.beginSync()
+	f.setPerson(api.PersonSetRequest{Folders: []api.DeviceFolder{{Name: "docs"}}})
+	f.suspendThrough(api.PersonSetRequest{Folders: []api.DeviceFolder{{Name: "docs", Write: true}}})
+	f.renewFingerprints()
+	pc.wantRenewal(false, "a suspended folder", func() { pc.do(503, "PROPFIND", "docs", askFor("<d:getetag/>"), "Depth: 1") })
+	pc.wantRenewal(true, "a resumed folder", func() {
+		f.setPerson(api.PersonSetRequest{Folders: []api.DeviceFolder{{Name: "docs", Write: true}}})
+	})
+	if pc.beginSync() == before {
+		t.Error("the first fingerprint has returned")
+	}
+}
+
+func TestDesktopsFileProviderIsPausedByAProvenRestore(t *testing.T) {
+	f := newAppFixture(t)
+	pc := f.addDesktop("pc", true)
+	mac := &desktop{davApp: f.addApp("samira", "mac")}
+	mac.headers = []string{"User-Agent: Mozilla/5.0 (Macintosh) mirall/35.0.0", "OCS-APIRequest: true"}
+	mac.poll()
+	restore := f.snapshot()
+	pc.do(201, "PUT", "diary", "mine")
+	f.restart(restore)
+	mac.poll() // Doubt is not enough.
+	pc.poll()
+
+	f.restart(func(string) {})
+	if got := mac.do(503, "PROPFIND", "", "", "Depth: 1").body; !strings.Contains(got, "Copy them out") {
+		t.Errorf("the app shows %q", got)
+	}
+	devices, err := api.OpDevices.Call(f.ctx, f.n.api(), api.DevicesRequest{})
+	f.must(err)
+	for _, d := range devices.Devices {
+		if d.PausedAfterRestore != (d.Name == "samira.mac") {
+			t.Errorf("%s is shown as paused: %t", d.Name, d.PausedAfterRestore)
+		}
+	}
+}

@@ -1,0 +1,244 @@
+package appgate
+
+import (
+	"encoding/binary"
+	"errors"
+	"maps"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+)
+
+var (
+	// ErrPaused means that the server has been restored, and that the client would delete files if it synced again.
+	ErrPaused = errors.New("the app is paused, because the server was restored")
+	// ErrRenewed means that the client's fingerprint has changed since its sync began.
+	ErrRenewed = errors.New("the data fingerprint has changed during a sync")
+)
+
+// Visit is one request of a desktop app. It must be used by one goroutine.
+type Visit struct {
+	gate   *Gate
+	client client
+	person command.ShareID
+	record *record
+	// fingerprint and epoch are those from before the request has read anything.
+	fingerprint, epoch string
+}
+
+// Admit checks what an app has seen, before the machine shows it anything else. returned is the value of its cookie, or
+// "". It fails with ErrPaused, or if a store does. The gate must be open.
+func (g *Gate) Admit(app meta.Share, engine Engine, returned string) (*Visit, error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	v := g.opts.Machine.View() // A view from before the lock could lack what a concurrent request has just shown.
+	defer v.Close()
+	if err := g.beginFirstEra(); err != nil {
+		return nil, err
+	}
+	c := client{app: app.ID, engine: engine}
+	r, err := g.recordOf(v, c)
+	if err != nil {
+		return nil, err
+	}
+	seen, _ := parseCookie(returned, g.machine.Key)
+	isForgotten, err := seen.isForgotten(v)
+	if err != nil {
+		return nil, err
+	}
+	if isForgotten {
+		if err := g.noteRestore(seen.era, app.Name); err != nil {
+			return nil, err
+		}
+	}
+	// The record need not be durable. If it is lost in a crash, the next start is in doubt as well.
+	isChanged := r.Start != g.machine.Start
+	if isChanged && (returned == "" || returned != r.Cookie) {
+		r.renew()
+	}
+	r.Start = g.machine.Start
+
+	visit := &Visit{gate: g, client: c, person: app.Person, record: r}
+	if engine == FileProvider {
+		return visit, visit.admitFileProvider(v, isForgotten)
+	}
+	if err := visit.refresh(v); err != nil || !isChanged {
+		return visit, err
+	}
+	return visit, visit.save()
+}
+
+// admitFileProvider pauses the client for good once the machine is known to have lost history. Doubt is not enough,
+// because only the client's user can end the pause. The caller must hold mu.
+func (t *Visit) admitFileProvider(v *meta.View, isForgotten bool) error {
+	person, _, err := v.Shares().Get(t.person)
+	if err != nil {
+		return err
+	}
+	r := t.record
+	t.fingerprint = digest(t.gate.machine.era(), person.DataFingerprint())
+	if r.Fingerprint == "" {
+		r.Fingerprint = t.fingerprint
+	}
+	if !r.IsPaused && !isForgotten && r.Fingerprint == t.fingerprint {
+		return nil
+	}
+	r.IsPaused = true
+	return errors.Join(ErrPaused, t.save())
+}
+
+// IsPaused reports whether this machine has answered an app with ErrPaused.
+func (g *Gate) IsPaused(app command.ShareID) bool {
+	var r record
+	_, _ = g.opts.Local.ReadNote(client{app: app, engine: FileProvider}.note(), &r) // Failures of the store are reported elsewhere.
+	return r.IsPaused
+}
+
+// fingerprintIn returns the client's fingerprint. The caller must hold mu.
+func (t *Visit) fingerprintIn(v *meta.View) (string, error) {
+	folders, err := v.Shares().FoldersOf(t.person)
+	parts := []string{t.record.Salt, t.gate.machine.era()}
+	for _, share := range folders {
+		if share.IsPerson() {
+			parts = append(parts, share.DataFingerprint())
+		}
+		// A sync skips a suspended folder, so that one needs a renewal of its own when it is resumed.
+		if share.Suspended {
+			parts = append(parts, share.Folder.String())
+		}
+	}
+	return digest(parts...), err
+}
+
+// refresh sets the fingerprint and the epoch. The caller must hold mu.
+func (t *Visit) refresh(v *meta.View) (err error) {
+	t.fingerprint, err = t.fingerprintIn(v)
+	t.epoch = t.record.epoch(time.Now(), t.fingerprint)
+	return err
+}
+
+// save stores the client's record. The caller must hold mu.
+func (t *Visit) save() error { return t.gate.writeNote(t.client.note(), t.record, false) }
+
+// locked calls fn with mu held.
+func (t *Visit) locked(fn func(*meta.View) error) error {
+	t.gate.mu.Lock()
+	defer t.gate.mu.Unlock()
+	v := t.gate.opts.Machine.View()
+	defer v.Close()
+	return fn(v)
+}
+
+// Fingerprint returns the client's data fingerprint.
+func (t *Visit) Fingerprint() string { return t.fingerprint }
+
+// Epoch returns a value that changes whenever the client must list every directory again. It belongs in their ETags.
+func (t *Visit) Epoch() string { return t.epoch }
+
+// BeginSync records that a Classic client is about to read the fingerprint from the directory root, and then to compare
+// all below it with its disk.
+func (t *Visit) BeginSync(root id.Path) error {
+	return t.locked(func(v *meta.View) error {
+		p := t.record.enter(digest(string(root)))
+		if p.needsRenewal() {
+			t.record.renew()
+		}
+		if err := t.refresh(v); err != nil {
+			return err
+		}
+		p.begin(time.Now().UTC(), t.fingerprint, t.epoch)
+		return t.save()
+	})
+}
+
+// EndListing records that a directory has been read for a sync. The client reads the fingerprint only at the start of
+// that, so the listing must not be completed if the result is ErrRenewed, or any other error.
+func (t *Visit) EndListing() error {
+	return t.locked(func(v *meta.View) error {
+		p := t.record.current()
+		fingerprint, err := t.fingerprintIn(v)
+		if err != nil {
+			return err
+		}
+		if p.Fingerprint != "" && fingerprint != p.Fingerprint {
+			return ErrRenewed
+		}
+		heads, err := t.headsIn(v)
+		if err != nil {
+			return err
+		}
+		listed := revisions{}
+		for _, h := range heads {
+			listed[h.Folder] = h.Revision
+		}
+		if maps.Equal(listed, p.Listed) {
+			return nil
+		}
+		p.Listed = listed
+		return t.save()
+	})
+}
+
+func (t *Visit) headsIn(v *meta.View) ([]head, error) {
+	folders, err := v.Shares().FoldersOf(t.person)
+	if err != nil {
+		return nil, err
+	}
+	return headsOf(v, folders)
+}
+
+// Cookie returns the cookie for an answer. Call it once the request has made its change, and has read what it shows.
+func (t *Visit) Cookie() (text string, err error) {
+	err = t.locked(func(v *meta.View) error {
+		heads, err := t.headsIn(v)
+		if err != nil {
+			return err
+		}
+		text = cookie{era: t.gate.machine.era(), heads: heads}.encode(t.gate.machine.Key)
+		if text == t.record.Cookie {
+			return nil
+		}
+		t.record.Cookie = text
+		return t.save()
+	})
+	return text, err
+}
+
+// Taken returns the revision of a folder up to which the client has applied all deletions and edits, or 0 if that is
+// not known.
+func (t *Visit) Taken(f id.Folder) id.Revision {
+	t.gate.mu.Lock()
+	defer t.gate.mu.Unlock()
+	return t.record.current().Taken[f]
+}
+
+// NoteEcho records that an upload to p was answered as if it were saved, and that the client should remove it.
+func (t *Visit) NoteEcho(p id.Path) error {
+	t.gate.mu.Lock()
+	defer t.gate.mu.Unlock()
+	sum := id.Sum([]byte(p))
+	t.record.current().noteEcho(binary.BigEndian.Uint64(sum[:]))
+	return t.save()
+}
+
+// NoteFailure records that p could not be created or listed, for a cause that may pass.
+func (t *Visit) NoteFailure(p id.Path) error {
+	t.gate.mu.Lock()
+	defer t.gate.mu.Unlock()
+	t.record.current().noteFailure(time.Now().UTC(), digest(string(p)))
+	return t.save()
+}
+
+// NoteSuccess records that p has been created or listed.
+func (t *Visit) NoteSuccess(p id.Path) error {
+	t.gate.mu.Lock()
+	defer t.gate.mu.Unlock()
+	owed := t.record.current().Owed
+	if len(owed) == 0 {
+		return nil
+	}
+	delete(owed, digest(string(p)))
+	return t.save()
+}
