@@ -56,10 +56,9 @@ that was removed.
 All shares are suspended, because this machine may have missed a revocation.
 Resume those that you still want with "lockstep share set".
 
-After restoring your server from a snapshot, use --restored. It makes people's
-apps send the files that the server lacks, where they would otherwise delete
-them. That helps only before an app syncs. In the folders that apps sync, it
-also removes the files whose content is lost, so that the apps send them again.`,
+A server that was restored from a snapshot may list files whose content it has
+lost. --restored removes those from the folders that people's apps sync, so that
+the apps send them again.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runRecover(cmd.Context(), a, o) },
 	}
@@ -67,7 +66,7 @@ also removes the files whose content is lost, so that the apps send them again.`
 	cmd.Flags().BoolVar(&o.removeOthers, "remove-others", false, "keep all other machines out until they get new invites")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only list the machines that would be excluded")
 	cmd.Flags().StringVar(&o.continueWith, "continue-with", "", "in a split, the `SIDE` whose history continues: this or others")
-	cmd.Flags().BoolVar(&o.restored, "restored", false, "only tell people's apps that the server was restored to an earlier state")
+	cmd.Flags().BoolVar(&o.restored, "restored", false, "only have people's apps send the files whose content a restored server has lost")
 	return cmd
 }
 
@@ -158,7 +157,7 @@ func runRestored(ctx context.Context, a *app, o recoverOptions) error {
 	if res.Obstacle != "" {
 		text += "\nfiles that seem lost were not removed: " + output.OneLine(res.Obstacle)
 	} else if res.Incomplete {
-		text += "\nsome lost files may be left: switch on all your machines, resume what is paused or suspended, and run this again"
+		text += "\nsome lost files may be left: switch on all your machines, and run this again"
 	}
 	_, err = fmt.Fprintln(a.out.Stdout, text)
 	return err

@@ -180,3 +180,30 @@ func TestNewestAppWindow(t *testing.T) {
 	w.awaitFile("docs/plan.txt.nextcloud")
 	s.expectStored("docs:plan.txt", []byte("ours, edited"))
 }
+
+// The program's cookie proves the restore, which nothing else remembers.
+func TestNewestAppWindowKeepsItsFilesThroughARestore(t *testing.T) {
+	s := startNewestAppServer(t)
+	w := startNewestAppWindow(s)
+	w.signIn(s)
+	w.click("Synchronize everything.*")
+	w.click("Done")
+	w.awaitFile("docs/plan.txt")
+	restore := saveDirs(t, s.ctx, s.node, s.node.Home, s.node.Tree)
+	w.files.write("docs/plan.txt", []byte("ours, edited"))
+	w.files.write("docs/new.txt", []byte("new"))
+	waitContent(t, s.ctx, treePath(s.node, "plan.txt"), "ours, edited")
+	waitContent(t, s.ctx, treePath(s.node, "new.txt"), "new")
+
+	restore()
+	must(t, s.node.Start(s.ctx))
+	waitAlert(t, s.ctx, s.node, "restore_seen_by_app")
+	w.until("both sides to have the new file and the edit", func() error {
+		files := readTexts(t, s.node.Tree)
+		if len(files) != 3 || files["new.txt"] != "new" || !files.has("ours, edited") {
+			return fmt.Errorf("the server has %q", files)
+		}
+		return files.compare("the program", readTexts(t, w.files.path("docs")))
+	})
+	s.expectWords(0, "conflicts", "plan.txt")
+}

@@ -34,6 +34,7 @@ var appAccidents = []appAccident{
 	{"older backup", (*appHome).recoverOlderBackup},
 	{"rollback with a witness", (*appHome).rollBackWithWitness},
 	{"rollback without a witness", (*appHome).rollBackUnnoticed},
+	{"rollback while the laptop sleeps", (*appHome).rollBackWhileLaptopSleeps},
 }
 
 // asRemovedMachine calls grant with a new machine, and then removes that. This suspends what it has granted.
@@ -210,9 +211,23 @@ func (h *appHome) rollBackUnnoticed(work func()) {
 	work()
 	restore()
 	must(h.t, h.server.Start(h.ctx))
-	h.run(h.server, "recover --restored")
-	must(h.t, h.laptop.Start(h.ctx))
 	h.desktops[0].awaitService()
+	work()
+	must(h.t, h.laptop.Start(h.ctx))
+	work()
+}
+
+// rollBackWhileLaptopSleeps lets the clients sync with the restored server before that hears of its witness.
+func (h *appHome) rollBackWhileLaptopSleeps(work func()) {
+	restore := h.snapshot()
+	work()
+	h.run(h.laptop, "wait --linearizable")
+	must(h.t, h.laptop.Stop(h.ctx))
+	restore()
+	must(h.t, h.server.Start(h.ctx))
+	h.desktops[0].awaitService()
+	work()
+	must(h.t, h.laptop.Start(h.ctx))
 	work()
 }
 
@@ -264,7 +279,7 @@ func TestNextcloudClientDeletesNothing(t *testing.T) {
 
 			files := h.converge()
 			for _, d := range h.desktops {
-				expectContents(t, d.name, d.files(), []string{drafts[d]}) // An edit that was forgotten is now a conflict copy.
+				expectContents(t, "the folder", files, []string{drafts[d]}) // An edit that was forgotten is now a conflict copy.
 			}
 			expectContents(t, "the folder", files, append(shared, "the first plan.txt", "the first 2026/oslo/notes.txt"))
 			expectContents(t, "the own folder", h.ownFiles(), own)

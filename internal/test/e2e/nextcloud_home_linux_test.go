@@ -158,7 +158,7 @@ func (f fileTexts) has(content string) bool {
 	return slices.Contains(slices.Collect(maps.Values(f)), content)
 }
 
-// synced leaves out the client's own conflict copies, which it does not send.
+// synced leaves out the client's own conflict copies, which it replaces with those of the server.
 func (f fileTexts) synced() fileTexts {
 	synced := maps.Clone(f)
 	maps.DeleteFunc(synced, func(path, _ string) bool { return strings.Contains(path, "(conflicted copy") })
@@ -214,7 +214,7 @@ func (h *appHome) converge() (files fileTexts) {
 		files = readTexts(h.t, h.server.Tree)
 		problems = append(problems, files.compare(machines[0].Name, readTexts(h.t, machines[0].Tree)))
 		for _, d := range h.desktops {
-			problems = append(problems, files.compare(d.name, readTexts(h.t, d.mount()).synced()))
+			problems = append(problems, files.compare(d.name, readTexts(h.t, d.mount())))
 		}
 		return errors.Join(problems...)
 	}))

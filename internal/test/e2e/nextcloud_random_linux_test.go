@@ -27,7 +27,7 @@ import (
 
 // TestNextcloudRandom has two of Nextcloud's clients, a laptop and a browser change one folder. Races, in which a
 // process is killed, alternate with accidents. After each:
-//   - all disks have the same files, apart from the clients' own conflict copies;
+//   - all disks have the same files;
 //   - a content that nobody has overwritten or deleted is on a disk, or in the cases that check describes, in history;
 //   - a content that has reached the server is on a disk or in history.
 //
@@ -82,7 +82,7 @@ type stormSave struct {
 	hasArrived bool
 	// isForgotten is true if the server may have lost the content after that, so that only a disk has it.
 	isForgotten bool
-	// isConflictCopy is true once a client has put the content into a conflict copy, which it does not send.
+	// isConflictCopy is true once a client has put the content into a conflict copy of its own.
 	isConflictCopy bool
 	// isChecked is true once it has passed a check. It is then older than any later snapshot or backup.
 	isChecked bool
@@ -386,25 +386,19 @@ func (s *appStorm) check(tookTurns bool) {
 	files := s.converge()
 	s.noteConflictCopies()
 	history := s.history()
-	pc, mac := s.desktops[0].files(), s.desktops[1].files()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, content := range slices.Sorted(maps.Keys(s.saves)) {
 		save := s.saves[content]
 		isCurrent := files.has(content)
-		isOnDesktop := pc.has(content) || mac.has(content)
 		version, isInHistory := history[hexSum([]byte(content))]
 		// A client deletes its conflict copies together with a directory that someone else has deleted.
 		isDroppedCopy := save.isConflictCopy && s.hasDeletedDirectory && s.wentWithDirectory[content]
 		switch {
 		case isCurrent:
-		case !isInHistory && isOnDesktop: // It is in one of a client's conflict copies.
-			save.hasArrived = false
-			save.isForgotten = true
-			continue
 		case !isInHistory && isDroppedCopy:
 			delete(s.saves, content)
-		case !save.isReplaced && !isHistoryEnough && !isOnDesktop:
+		case !save.isReplaced && !isHistoryEnough:
 			s.t.Errorf("nobody has replaced %.20q, but it is gone; history has it as %q", content, version)
 		case isInHistory:
 			if got := lockstep(s.t, s.ctx, s.server, 0, "history", "cat", version).Stdout; got != content {

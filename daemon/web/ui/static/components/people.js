@@ -218,19 +218,14 @@ export function RestoredDialog() {
     if (obstacle) {
       sentences.push(`Files that seem lost were not removed: ${obstacle}`);
     } else if (incomplete) {
-      sentences.push("Some lost files may be left. Switch on all machines, resume what is paused, and do this again");
+      sentences.push("Some lost files may be left. Switch on all machines, and do this again");
     }
     notify(sentences.join(". "));
   }
   return html`<${Dialog} title="Was this server restored?" submit="Tell the apps" action=${tell}>
-    <p>People’s apps will send the files that the server lacks, instead of deleting their own copies.</p>
     <p>
-      Files that the server lists but has lost are removed from people’s folders, so that the apps send them too. Their
+      Files that the server lists but has lost are removed from people’s folders, so that the apps send them again. Their
       earlier versions stay in history.
-    </p>
-    <p>
-      For other files, this helps only if the app has not synced since the restore. Files that were deleted lately may
-      come back.
     </p>
   <//>`;
 }

@@ -3,7 +3,7 @@ import { Button, openDialog } from "../components/actions.js";
 import { Badge, Card, Empty, Icon, Loaded, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { DeviceRow, PairDialog, RevokeDialog } from "../components/devices.js";
 import { EarlierDevices } from "../components/earlier.js";
-import { AddPersonDialog, ChangePersonDialog, RemovePersonDialog, RestoredDialog } from "../components/people.js";
+import { AddPersonDialog, ChangePersonDialog, RemovePersonDialog } from "../components/people.js";
 import { loadSuspended, PausedNotice, ResumeDialog } from "../components/suspended.js";
 import { nameOf, ShareName, titleIn } from "../components/terms.js";
 import { call } from "../lib/api.js";
@@ -64,7 +64,6 @@ export function People({ status }) {
       />`;
     }),
     kept.length > 0 && html`<${KeptFolders} folders=${kept} />`,
-    people.some(({ devices }) => devices?.some(({ app }) => app)) && html`<${AfterRestore} />`,
   ];
   return html`<${PageHeader} title="People" subtitle="Each has a private folder, and the folders that you give them.">
       <${Button} class="primary" icon="plus" action=${() => openDialog(AddPersonDialog, {})}>Add a person<//>
@@ -146,20 +145,6 @@ function KeptFolders({ folders }) {
   return html`<${Card} title="Folders of removed people">
     <ul class="rows">
       ${folders.map(row)}
-    </ul>
-  <//>`;
-}
-
-function AfterRestore() {
-  return html`<${Card} title="After restoring the server">
-    <ul class="rows">
-      <li>
-        <p class="grow muted">
-          If the server went back to an earlier state, say so before people’s apps sync again. Otherwise they may delete
-          the files that the server has lost.
-        </p>
-        <button onClick=${() => openDialog(RestoredDialog, {})}>I have restored this server…</button>
-      </li>
     </ul>
   <//>`;
 }
