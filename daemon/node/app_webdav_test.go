@@ -184,7 +184,7 @@ func (c davApp) wantContent(p, want string) httpAnswer {
 	return got
 }
 
-var hrefPattern = regexp.MustCompile(`<D:href>([^<]*)</D:href>`)
+var hrefPattern = regexp.MustCompile(`<d:href>([^<]*)</d:href>`)
 
 // wantListing compares the sorted names in a directory.
 func (c davApp) wantListing(dir, want string) {
@@ -442,7 +442,7 @@ func TestSuspendedMountStaysListed(t *testing.T) {
 	app := f.addApp("samira", "pc")
 	app.want(201, "PUT", "note", "x")
 	// The ETag of a directory covers the person's right, so only those of files must stay the same.
-	directoryETag := regexp.MustCompile(`(</D:getlastmodified>)<D:getetag>[^<]*</D:getetag>`)
+	directoryETag := regexp.MustCompile(`(</d:getlastmodified>)<d:getetag>[^<]*</d:getetag>`)
 	list := func() string {
 		return directoryETag.ReplaceAllString(app.want(207, "PROPFIND", "", "", "Depth: 1").body, "$1")
 	}

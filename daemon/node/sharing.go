@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
 	"github.com/lockstep-sync/lockstep/daemon/web/appgate"
+	"github.com/lockstep-sync/lockstep/daemon/web/appmeta"
 	"github.com/lockstep-sync/lockstep/daemon/web/gateway"
 	"github.com/lockstep-sync/lockstep/daemon/web/public"
 	"github.com/lockstep-sync/lockstep/daemon/web/resumable"
@@ -105,6 +106,9 @@ func accessOptions(
 		Alerts: consensus.alerts, Log: env.log,
 		HasLeader: func() bool { return !consensus.quorum.Leader().IsZero() },
 		Spool:     spool.Dir{Path: env.spoolDir(), Reserve: env.settings.Reserve, Cache: storage.collector},
+		AppMeta: appmeta.New(appmeta.Options{
+			Self: env.self, Machine: stores.machine, Chunks: stores.chunks, Local: stores.local.KV(), Log: env.log,
+		}),
 		Uploads: resumable.Open(spool.Dir{
 			Path: env.home.Path(home.SharedUploadsDir), Reserve: env.settings.Reserve, Cache: storage.collector,
 		}),

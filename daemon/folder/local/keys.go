@@ -6,7 +6,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// The first bytes of the keys. 'C' belongs to package chunks.
+// The first bytes of the keys. 'C' belongs to package chunks, and 'X' to package appmeta.
 const (
 	keyRow       = 'R'
 	keyLocation  = 'L'

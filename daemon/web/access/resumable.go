@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"sync"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/web/resumable"
@@ -14,8 +15,12 @@ import (
 // Uploads returns the store of all shares' resumable uploads.
 func (s *Shares) Uploads() *resumable.Store { return s.opts.Uploads }
 
-// Run deletes the uploads that expire or whose sender may no longer write, until ctx is done. It always returns nil.
+// Run deletes the uploads that expire or whose sender may no longer write, and runs Options.AppMeta, until ctx is
+// done. It always returns nil.
 func (s *Shares) Run(ctx context.Context) error {
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { s.opts.AppMeta.Run(ctx) })
 	s.opts.Uploads.Run(ctx, s.hasEnded)
 	return nil
 }

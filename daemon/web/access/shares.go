@@ -25,6 +25,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/daemon/web/appgate"
+	"github.com/lockstep-sync/lockstep/daemon/web/appmeta"
 	"github.com/lockstep-sync/lockstep/daemon/web/resumable"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -65,6 +66,7 @@ type Options struct {
 	Writer   Writer
 	Receiver *transfer.Receiver
 	Uploads  *resumable.Store
+	AppMeta  *appmeta.Store
 	// Now estimates the leader's clock.
 	Now func() time.Time
 	// CheckInformed fails if this machine cannot be expected to know of a revocation.

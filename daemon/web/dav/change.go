@@ -27,8 +27,23 @@ func (c *call) put() error {
 	if c.r.Header.Get("Content-Range") != "" {
 		return errPartialPut
 	}
-	body := &upload{body: c.r.Body, atEnd: c.checkMatchAgain}
-	err := c.receive(body, c.r.ContentLength)
+	var err error
+	if c.verifier, err = newVerifier(c.r.Header); err != nil {
+		return err
+	}
+	if c.r.ContentLength == 0 { // Nothing reads such a body.
+		if err := c.verifier.check(); err != nil {
+			return err
+		}
+	}
+	atEnd := func() error {
+		if err := c.verifier.check(); err != nil {
+			return err
+		}
+		return c.checkMatchAgain()
+	}
+	body := &upload{body: io.TeeReader(c.r.Body, c.verifier), atEnd: atEnd}
+	err = c.receive(body, c.r.ContentLength)
 	if body.failure != nil {
 		return body.failure
 	}
@@ -90,12 +105,27 @@ func (c *call) store(path id.Path, base *api.DriveEntry, data io.Reader, size in
 		return none, errPrecondition
 	case isMissing(err):
 		return none, errNoParent
+	case err == nil && c.files.IsApp():
+		c.keepMetadata(path, saved)
 	}
 	return saved, err
 }
 
+// keepMetadata stores the checksum and the creation time that an app has sent with a file. That file is saved, so a
+// failure or a time that makes no sense is no reason to refuse it. If the local store fails, the machine reports that.
+func (c *call) keepMetadata(path id.Path, saved api.DriveEntry) {
+	if sum, ok := c.verifier.checksum(); ok {
+		_ = c.files.SetChecksum(path, saved, sum)
+	}
+	if created, ok := parseUnixTime(c.r.Header.Get("X-OC-Ctime")); ok {
+		properties := c.files.Properties(path, saved)
+		properties.Created = created.Unix()
+		_ = c.files.SetProperties(path, saved, properties)
+	}
+}
+
 func (c *call) answerSaved(saved api.DriveEntry, replaced *api.DriveEntry) {
-	c.w.Header().Set("ETag", etag(saved))
+	c.setETag(c.w.Header(), saved)
 	c.identify(saved)
 	if c.r.Header.Get("X-OC-Mtime") != "" {
 		c.w.Header().Set("X-OC-Mtime", "accepted")
@@ -103,10 +133,18 @@ func (c *call) answerSaved(saved api.DriveEntry, replaced *api.DriveEntry) {
 	c.answerWritten(replaced)
 }
 
+// setETag names the version of a file. The app for macOS reads only the second header.
+func (c *call) setETag(h http.Header, file api.DriveEntry) {
+	h.Set("ETag", etag(file))
+	if c.isNextcloud() {
+		h.Set("OC-ETag", etag(file))
+	}
+}
+
 // identify tells an app the ID of what it has just written.
 func (c *call) identify(written api.DriveEntry) {
 	if c.isNextcloud() {
-		c.w.Header().Set("OC-FileId", c.files.Identify(c.path, written).ID)
+		c.w.Header().Set("OC-FileId", c.describer.idOf(c.path, written))
 	}
 }
 

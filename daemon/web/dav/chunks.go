@@ -5,9 +5,9 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/home/spool"
@@ -26,13 +26,12 @@ import (
 // wholeFile is the name that stands for all chunks of an upload.
 const wholeFile = ".file"
 
-var (
-	errIncomplete = &refusal{http.StatusBadRequest, "The chunks do not add up to the length of the file."}
-	errNoSpace    = &refusal{http.StatusInsufficientStorage, "The server does not have enough free space."}
-)
+var errNoSpace = &refusal{http.StatusInsufficientStorage, "The server does not have enough free space."}
 
-// runUpload answers a request below uploadsRoot.
-func (c *call) runUpload() error {
+// uploadCall is a request below uploadsRoot.
+type uploadCall struct{ *call }
+
+func (c uploadCall) runUpload() error {
 	name, chunk, _ := strings.Cut(string(c.path), "/")
 	if name == "" {
 		return errMethod
@@ -63,6 +62,9 @@ func fromUploads(err error) error {
 	if refused, ok := errors.AsType[*resumable.Refusal](err); ok {
 		return &refusal{refused.Status, refused.Message}
 	}
+	if errors.Is(err, resumable.ErrWrongLength) {
+		return errDamaged
+	}
 	if errors.Is(err, spool.ErrNoSpace) {
 		return errNoSpace
 	}
@@ -70,7 +72,7 @@ func fromUploads(err error) error {
 }
 
 // uploadQuota goes by the Destination that newer apps send with each request of an upload. Some do not escape it.
-func (c *call) uploadQuota() (resumable.Quota, error) {
+func (c uploadCall) uploadQuota() (resumable.Quota, error) {
 	_, inFiles, _ := strings.Cut(c.r.Header.Get("Destination"), "/remote.php/dav/files/")
 	_, path, _ := strings.Cut(inFiles, "/")
 	if unescaped, err := url.PathUnescape(path); err == nil {
@@ -79,7 +81,7 @@ func (c *call) uploadQuota() (resumable.Quota, error) {
 	return c.files.UploadQuota(id.Path(path))
 }
 
-func (c *call) beginUpload(upload resumable.Chunked) error {
+func (c uploadCall) beginUpload(upload resumable.Chunked) error {
 	quota, err := c.uploadQuota()
 	if err != nil {
 		return err
@@ -91,42 +93,47 @@ func (c *call) beginUpload(upload resumable.Chunked) error {
 	return nil
 }
 
-func (c *call) putChunk(chunks resumable.Chunked, name string) error {
+func (c uploadCall) putChunk(chunks resumable.Chunked, name string) error {
+	chunk := resumable.Chunk{Name: name, Size: c.r.ContentLength}
+	// A length that is invalid must fail the whole file, whether or not the client heeds the answer to this chunk.
+	switch length, err := totalLength(c.r.Header); {
+	case err != nil:
+		chunk.FileSize = new(int64(-1))
+	case length >= 0:
+		chunk.FileSize = &length
+	}
 	body := &upload{body: c.r.Body, atEnd: func() error { return nil }}
-	if err := chunks.Append(resumable.Chunk{Name: name, Size: c.r.ContentLength}, body, c.uploadQuota); err != nil {
+	if err := chunks.Append(chunk, body, c.uploadQuota); err != nil {
 		return err
 	}
 	c.w.WriteHeader(http.StatusCreated)
 	return nil
 }
 
-// listChunks ignores which properties the app has asked for. Android's needs the lengths without asking for them.
-func (c *call) listChunks(upload resumable.Chunked) error {
+// listChunks ignores which properties the app has asked for. Android's needs the lengths without asking for them, and
+// those for macOS and iOS read them from oc:size.
+func (c uploadCall) listChunks(upload resumable.Chunked) error {
 	chunks, err := upload.List()
 	if err != nil {
 		return err
 	}
 	l := newListing(c.w)
-	l.addResponse(c.href(c.path)+"/", "<D:resourcetype><D:collection/></D:resourcetype>", "")
+	l.addResponse(c.href(c.path)+"/", "<d:resourcetype><d:collection/></d:resourcetype>", "")
 	for _, chunk := range chunks {
-		properties := fmt.Sprintf("<D:resourcetype/><D:getcontentlength>%d</D:getcontentlength>", chunk.Size)
+		properties := fmt.Sprintf("<d:resourcetype/><d:getcontentlength>%d</d:getcontentlength><oc:size>%[1]d</oc:size>", chunk.Size)
 		l.addResponse(c.href(c.path.Join(chunk.Name)), properties, "")
 	}
 	return l.end()
 }
 
 // finishUpload goes on like a PUT to the destination. It keeps the chunks only if trying again could work.
-func (c *call) finishUpload(upload resumable.Chunked) error {
+func (c uploadCall) finishUpload(upload resumable.Chunked) error {
 	destination, err := c.resolve(c.r.Header.Get("Destination"))
 	if err != nil {
 		return err
 	}
 	err = upload.Finish(func(ctx context.Context, data *resumable.Data, size int64) error {
-		announced := c.r.Header.Get("OC-Total-Length")
-		if announced != "" && announced != strconv.FormatInt(size, 10) {
-			return errIncomplete
-		}
-		put := *c
+		put := *c.call
 		put.r = c.r.Clone(ctx)
 		put.r.Method = http.MethodPut
 		if strings.EqualFold(c.r.Header.Get("Overwrite"), "F") {
@@ -136,12 +143,29 @@ func (c *call) finishUpload(upload resumable.Chunked) error {
 		if err := c.files.CheckActive(destination); err != nil {
 			return err
 		}
+		if put.verifier, err = verifyWhole(c.r.Header, data.Spooled()); err != nil {
+			return err
+		}
 		return put.receive(data, size)
 	})
 	if status, _ := describe(c.files.Explain(fromUploads(err))); err != nil && status < http.StatusInternalServerError {
 		_ = upload.Discard() // It may not exist.
 	}
 	return err
+}
+
+// verifyWhole checks data that has all arrived. It reads that only if the headers have a checksum.
+func verifyWhole(h http.Header, data *io.SectionReader) (*verifier, error) {
+	v, err := newVerifier(h)
+	if err != nil {
+		return nil, err
+	}
+	if len(v.sums) == 0 {
+		v.written = data.Size()
+	} else if _, err := io.Copy(v, io.NewSectionReader(data, 0, data.Size())); err != nil {
+		return nil, fmt.Errorf("read the chunks: %w", err)
+	}
+	return v, v.check()
 }
 
 // writeAppError sends a failure in the form from which Nextcloud's apps show the text to their user.

@@ -72,7 +72,7 @@ func (c *call) hasTag(list string, path id.Path, target *api.DriveEntry) bool {
 	if target == nil || list == "" {
 		return false
 	}
-	own, err := c.etagOf(path, *target)
+	own, err := c.describer.etagOf(path, *target)
 	hasOwn := err == nil
 	for tag := range strings.SplitSeq(list, ",") {
 		tag = strings.TrimSpace(tag)

@@ -90,7 +90,8 @@ func (c *call) mayPass(err error) bool {
 	status, _ := describe(c.files.Explain(err))
 	isReadOnly := errors.Is(err, errReadOnlyIn) || hasCode(err, reason.DriveReadOnly.Code())
 	isBusy := status == http.StatusTooManyRequests || status == http.StatusLocked
-	return status >= http.StatusInternalServerError || isReadOnly || isBusy || errors.Is(err, errBadBody)
+	isDamaged := errors.Is(err, errBadBody) || errors.Is(err, errDamaged)
+	return status >= http.StatusInternalServerError || isReadOnly || isBusy || isDamaged
 }
 
 // cookieWriter adds the cookie to an answer at the last moment, when the request's own change is in history.

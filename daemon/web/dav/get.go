@@ -33,7 +33,12 @@ func (c *call) get() error {
 	d.header.Set("Cache-Control", "private, no-cache")
 	d.header.Set("Content-Disposition", "attachment")
 	d.header.Set("Content-Type", contentType(c.path.Base()))
-	d.header.Set("ETag", etag(file))
+	c.setETag(d.header, file)
+	if c.isNextcloud() { // The desktop client checks its download against this.
+		if sum, isKnown := c.files.Checksum(c.path, file); isKnown {
+			d.header.Set("OC-Checksum", formatChecksum(sum))
+		}
+	}
 	http.ServeContent(d, c.r, "", file.ModTime, d)
 	if d.readErr != nil && !d.begun {
 		return d.readErr

@@ -154,9 +154,10 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, files *access.Na
 	if r.Method != http.MethodPut {
 		r.Body = http.MaxBytesReader(w, r.Body, maxXMLBytes)
 	}
-	c := &call{w: w, r: r, root: root, path: path, files: files, locks: &s.locks, publicURL: h.publicURL(), origin: origin}
+	c := &call{w: w, r: r, root: root, path: path, files: files, locks: &s.locks, publicURL: h.publicURL()}
+	c.describer = &describer{r: r, files: files, requested: path, isNextcloud: c.isNextcloud(), origin: origin}
 	if strings.HasPrefix(root, uploadsRoot) {
-		return c.runForDesktop(c.runUpload)
+		return c.runForDesktop(uploadCall{c}.runUpload)
 	}
 	return c.runForDesktop(c.run)
 }
@@ -202,7 +203,9 @@ type call struct {
 	files     *access.Namespace
 	locks     *lockTable
 	publicURL string
-	origin    string
+	describer *describer
+	// verifier is set once the request is known to save a file.
+	verifier *verifier
 	// desktop is nil unless the client is the sync engine of Nextcloud's desktop app. isSyncListing is true once the request
 	// is known to list a directory for that.
 	desktop       *appgate.Visit

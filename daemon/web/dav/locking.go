@@ -14,8 +14,8 @@ import (
 )
 
 // supportedLocks is the value of the property supportedlock.
-const supportedLocks = "<D:lockentry><D:lockscope><D:exclusive/></D:lockscope><D:locktype><D:write/></D:locktype></D:lockentry>" +
-	"<D:lockentry><D:lockscope><D:shared/></D:lockscope><D:locktype><D:write/></D:locktype></D:lockentry>"
+const supportedLocks = "<d:lockentry><d:lockscope><d:exclusive/></d:lockscope><d:locktype><d:write/></d:locktype></d:lockentry>" +
+	"<d:lockentry><d:lockscope><d:shared/></d:lockscope><d:locktype><d:write/></d:locktype></d:lockentry>"
 
 var errNoSuchLock = &refusal{http.StatusConflict, "This file has no such lock."}
 
@@ -75,7 +75,7 @@ func parseLockInfo(body []byte) (lock, error) {
 	// The owner is written anew, because the request's XML may use prefixes that the answer does not declare.
 	owner := escape(doc.Owner.Text)
 	if doc.Owner.Href != "" {
-		owner = "<D:href>" + escape(doc.Owner.Href) + "</D:href>"
+		owner = "<d:href>" + escape(doc.Owner.Href) + "</d:href>"
 	}
 	return lock{isShared: isShared, ownerXML: owner}, nil
 }
@@ -115,11 +115,11 @@ func (c *call) answerLock(status int, l lock) {
 	if l.isDeep {
 		depth = depthInfinity
 	}
-	c.answerXML(status, fmt.Sprintf(`<D:prop xmlns:D="DAV:"><D:lockdiscovery><D:activelock>`+
-		`<D:locktype><D:write/></D:locktype><D:lockscope><D:%s/></D:lockscope><D:depth>%s</D:depth>`+
-		`<D:owner>%s</D:owner><D:timeout>Second-%d</D:timeout>`+
-		`<D:locktoken><D:href>%s</D:href></D:locktoken><D:lockroot><D:href>%s</D:href></D:lockroot>`+
-		`</D:activelock></D:lockdiscovery></D:prop>`,
+	c.answerXML(status, fmt.Sprintf(`<d:prop xmlns:d="DAV:"><d:lockdiscovery><d:activelock>`+
+		`<d:locktype><d:write/></d:locktype><d:lockscope><d:%s/></d:lockscope><d:depth>%s</d:depth>`+
+		`<d:owner>%s</d:owner><d:timeout>Second-%d</d:timeout>`+
+		`<d:locktoken><d:href>%s</d:href></d:locktoken><d:lockroot><d:href>%s</d:href></d:lockroot>`+
+		`</d:activelock></d:lockdiscovery></d:prop>`,
 		scope, depth, l.ownerXML, l.duration/time.Second, l.token, escape(c.href(l.root))))
 }
 

@@ -99,7 +99,7 @@ func (c *call) propfind() error {
 	if withChildren && depth == depthInfinity {
 		c.w.Header().Set("Content-Type", xmlType)
 		c.w.WriteHeader(http.StatusForbidden)
-		_, _ = io.WriteString(c.w, xml.Header+`<D:error xmlns:D="DAV:"><D:propfind-finite-depth/></D:error>`)
+		_, _ = io.WriteString(c.w, xml.Header+`<d:error xmlns:d="DAV:"><d:propfind-finite-depth/></d:error>`)
 		return nil
 	}
 	l := newListing(c.w)
@@ -129,7 +129,7 @@ func (c *call) list(l *listing, q query, target api.DriveEntry, withChildren boo
 func (c *call) addEntry(l *listing, q query, path id.Path, e api.DriveEntry) error {
 	var found, missing strings.Builder
 	for _, name := range q.names {
-		value, err := c.propertyValue(name, path, e)
+		value, err := c.describer.propertyValue(name, path, e)
 		switch {
 		case err == nil && q.namesOnly:
 			fmt.Fprintf(&found, "<%s:%s/>", prefixes[name.Space], name.Local)
@@ -161,27 +161,27 @@ type listing struct {
 
 func newListing(w http.ResponseWriter) *listing {
 	l := &listing{w: w}
-	fmt.Fprintf(&l.pending, xml.Header+`<D:multistatus xmlns:D="DAV:" xmlns:oc=%q xmlns:nc=%q>`,
+	fmt.Fprintf(&l.pending, xml.Header+`<d:multistatus xmlns:d="DAV:" xmlns:oc=%q xmlns:nc=%q>`,
 		ownCloudNamespace, nextcloudNamespace)
 	return l
 }
 
 // addResponse adds one entry. found and missing are the XML of the properties that it has and lacks.
 func (l *listing) addResponse(location, found, missing string) {
-	fmt.Fprintf(&l.pending, "<D:response><D:href>%s</D:href>", escape(location))
+	fmt.Fprintf(&l.pending, "<d:response><d:href>%s</d:href>", escape(location))
 	l.addGroup(found, http.StatusOK)
 	l.addGroup(missing, http.StatusNotFound)
-	l.pending.WriteString("</D:response>")
+	l.pending.WriteString("</d:response>")
 }
 
 func (l *listing) end() error {
-	l.pending.WriteString("</D:multistatus>\n")
+	l.pending.WriteString("</d:multistatus>\n")
 	return l.flush()
 }
 
 func (l *listing) addGroup(elements string, status int) {
 	if elements != "" {
-		fmt.Fprintf(&l.pending, "<D:propstat><D:prop>%s</D:prop><D:status>HTTP/1.1 %d %s</D:status></D:propstat>", elements, status, http.StatusText(status))
+		fmt.Fprintf(&l.pending, "<d:propstat><d:prop>%s</d:prop><d:status>HTTP/1.1 %d %s</d:status></d:propstat>", elements, status, http.StatusText(status))
 	}
 }
 

@@ -1,14 +1,17 @@
 package dav
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/web/access"
 )
 
 // windowsNamespace has the times and attributes that Windows sets after each upload.
@@ -16,6 +19,12 @@ const windowsNamespace = "urn:schemas-microsoft-com:"
 
 // lastModified is how Nextcloud's clients, such as rclone, set a modification time. Its value is in seconds since 1970.
 var lastModified = xml.Name{Space: davNamespace, Local: "lastmodified"}
+
+// checksums comes with lastModified from rclone, because other servers forget a file's checksum when its time changes.
+var checksums = xml.Name{Space: ownCloudNamespace, Local: "checksums"}
+
+// livePhoto is how the iOS app pairs the two files of a Live Photo. Its value is the oc:fileid of the other file.
+var livePhoto = xml.Name{Space: nextcloudNamespace, Local: "metadata-files-live-photo"}
 
 // property is one that a PROPPATCH sets or removes. One that it removes has no value.
 type property struct {
@@ -76,16 +85,18 @@ func (c *call) proppatch(target *api.DriveEntry) error {
 	if target != nil && target.Kind == api.DriveDirectory {
 		location += "/"
 	}
-	c.answerXML(http.StatusMultiStatus, fmt.Sprintf(`<D:multistatus xmlns:D="DAV:"><D:response><D:href>%s</D:href>`+
-		`<D:propstat><D:prop>%s</D:prop><D:status>HTTP/1.1 %d %s</D:status></D:propstat></D:response></D:multistatus>`,
+	c.answerXML(http.StatusMultiStatus, fmt.Sprintf(`<d:multistatus xmlns:d="DAV:"><d:response><d:href>%s</d:href>`+
+		`<d:propstat><d:prop>%s</d:prop><d:status>HTTP/1.1 %d %s</d:status></d:propstat></d:response></d:multistatus>`,
 		escape(location), names.String(), status, http.StatusText(status)))
 	return nil
 }
 
-// setProperties accepts only lastModified and the properties of Windows, and keeps only the modification time. History
-// has no place for others. It returns the one status of all the properties.
+// setProperties accepts only those that are declared above and those of Windows. It keeps only the modification time and
+// the other half of a Live Photo, and returns the one status of all the properties.
 func (c *call) setProperties(target *api.DriveEntry, properties []property) int {
+	isFileOfApp := c.files.IsApp() && target != nil && target.Kind == api.DriveFile
 	var modified time.Time
+	var otherHalf *int64
 	for _, p := range properties {
 		switch {
 		case p.XMLName == lastModified:
@@ -93,10 +104,24 @@ func (c *call) setProperties(target *api.DriveEntry, properties []property) int 
 			if modified, ok = parseUnixTime(p.Value); !ok {
 				return http.StatusConflict
 			}
+		case p.XMLName == checksums && isFileOfApp: // Only the content decides those.
+		case p.XMLName == livePhoto && isFileOfApp:
+			number, err := strconv.ParseInt(cmp.Or(strings.TrimSpace(p.Value), "0"), 10, 64)
+			if err != nil {
+				return http.StatusConflict
+			}
+			otherHalf = &number
 		case p.XMLName.Space != windowsNamespace:
 			return http.StatusForbidden
 		case p.XMLName.Local == "Win32LastModifiedTime":
 			modified, _ = http.ParseTime(p.Value) // an invalid time is ignored
+		}
+	}
+	if otherHalf != nil {
+		kept := c.files.Properties(c.path, *target)
+		kept.LivePhoto = *otherHalf
+		if err := c.files.SetProperties(c.path, *target, kept); err != nil {
+			return access.HTTPStatus(err)
 		}
 	}
 	if target == nil || !isPlausible(modified) {

@@ -192,30 +192,41 @@ func (s *Server) admitApp(w http.ResponseWriter, r *http.Request, serve func(*ac
 func (s *Server) serveLogin(w http.ResponseWriter, r *http.Request, from caller, serve func(*access.Namespace)) {
 	user, password, ok := r.BasicAuth()
 	if !ok {
-		challenge(w, "Sign in with the user name and password of a WebDAV login.")
+		challenge(w, r, "Sign in with the user name and password of a WebDAV login.")
 		return
 	}
 	files, err := s.opts.Shares.WebDAV(user, password)
 	isForApps := dav.IsForApps(r.URL.Path) || nextcloud.Owns(r.URL.Path)
 	switch {
 	case err == nil && isForApps && !files.IsApp():
-		http.Error(w, "This login works only with plain WebDAV, at "+dav.Prefix+".", http.StatusForbidden)
+		refuseLogin(w, r, "This login works only with plain WebDAV, at "+dav.Prefix+".", http.StatusForbidden)
 	case err == nil:
 		s.serveInTurn(w, r, files, from.client, func() { serve(files) })
 	case errors.Is(err, access.ErrDenied):
-		s.answerGuess(w, from, func() { challenge(w, "The user name or password is wrong.") })
+		s.answerGuess(w, from, func() { challenge(w, r, "The user name or password is wrong.") })
 	case errors.Is(err, access.ErrSuspended):
-		challenge(w, "This login is paused. Ask the owner of the files to resume it.")
+		challenge(w, r, "This login is paused. Ask the owner of the files to resume it.")
 	case errors.Is(err, access.ErrEnded):
-		challenge(w, "This login has ended.")
+		challenge(w, r, "This login has ended.")
 	default:
 		http.Error(w, access.PublicText(err), access.HTTPStatus(err))
 	}
 }
 
-func challenge(w http.ResponseWriter, text string) {
-	w.Header().Set("WWW-Authenticate", `Basic realm="Lockstep", charset="UTF-8"`)
-	http.Error(w, text, http.StatusUnauthorized)
+func challenge(w http.ResponseWriter, r *http.Request, text string) {
+	refuseLogin(w, r, text, http.StatusUnauthorized)
+}
+
+// refuseLogin answers a request whose password does not admit it. Android's test for a file gets a status that cannot be
+// taken for a yes. The app then goes on to upload that file, and learns from that answer that it must sign in again.
+func refuseLogin(w http.ResponseWriter, r *http.Request, text string, status int) {
+	if dav.IsTestForFile(r) {
+		status = http.StatusServiceUnavailable
+	}
+	if status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", `Basic realm="Lockstep", charset="UTF-8"`)
+	}
+	http.Error(w, text, status)
 }
 
 func (s *Server) serveLink(w http.ResponseWriter, r *http.Request, from caller) {

@@ -199,7 +199,7 @@ func TestPlusIsEscapedInAnswers(t *testing.T) {
 		l.want(207, "PROPPATCH", "a%2Bb", setTimeBody).body,
 		l.want(200, "LOCK", "a+b", lockBody).body,
 	} {
-		if !strings.Contains(answer, "<D:href>/dav/a%2Bb</D:href>") {
+		if !strings.Contains(answer, "<d:href>/dav/a%2Bb</d:href>") {
 			t.Errorf("got %s", answer)
 		}
 	}

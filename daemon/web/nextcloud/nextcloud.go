@@ -103,9 +103,10 @@ func capabilities(w http.ResponseWriter, r *http.Request) {
 		"capabilities": object{
 			"uploadConflictFiles": true,
 
-			"core":  object{"pollinterval": 60, "webdav-root": "remote.php/webdav"},
-			"dav":   object{"chunking": "1.0"},
-			"files": object{"bigfilechunking": true},
+			"checksums": object{"supportedTypes": []string{"SHA1"}, "preferredUploadType": "SHA1"},
+			"core":      object{"pollinterval": 60, "webdav-root": "remote.php/webdav"},
+			"dav":       object{"chunking": "1.0"},
+			"files":     object{"bigfilechunking": true},
 			"files_sharing": object{
 				"api_enabled": true, "resharing": true, "default_permissions": readOnly | mayShare, "group_sharing": false,
 				"public": object{

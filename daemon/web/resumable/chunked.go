@@ -29,10 +29,16 @@ var (
 	errOutOfOrder   = refuse(http.StatusConflict, "Send the chunks of a file one at a time, in order, and leave none out.")
 )
 
+// ErrWrongLength means that the chunks of an upload do not add up to the length that was sent with one of them.
+// Android's app leaves out a last chunk of one byte.
+var ErrWrongLength = errors.New("the chunks do not add up to the length of the file")
+
 // Chunk is a part of a Chunked upload.
 type Chunk struct {
 	Name string `json:"name"`
 	Size int64  `json:"size"`
+	// FileSize is the length of the whole file, if the client has sent that with this chunk.
+	FileSize *int64 `json:"file_size,omitempty"`
 }
 
 // Chunked is an upload that arrives in named chunks, as Nextcloud's apps send it. Unlike with tus, the client need not
@@ -40,7 +46,7 @@ type Chunk struct {
 // that they form one file on the disk.
 //
 // It shares the limits and the lifetime of all other uploads in its Store. Its methods fail with a *Refusal, with
-// spool.ErrNoSpace, or with an error of the disk. It is safe for concurrent use.
+// ErrWrongLength, with spool.ErrNoSpace, or with an error of the disk. It is safe for concurrent use.
 type Chunked struct {
 	store     *Store
 	owner, id string
@@ -260,6 +266,11 @@ func (c Chunked) Finish(save func(ctx context.Context, data *Data, size int64) e
 	return c.use(func(u *upload, r record) error {
 		if !r.hasAllChunks() {
 			return errMissingChunk
+		}
+		for _, chunk := range r.Chunks {
+			if chunk.FileSize != nil && *chunk.FileSize != r.Offset {
+				return ErrWrongLength
+			}
 		}
 		data, err := c.store.dir.Resume(c.id, r.Offset)
 		if err != nil {
