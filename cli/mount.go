@@ -63,6 +63,7 @@ It needs FUSE and a running daemon, and continues when the daemon restarts.
 			if err := mount.Prepare(cmd.Context(), spec); err != nil {
 				return err
 			}
+			warnIfWithheld(cmd.Context(), a.out, spec)
 			if detach {
 				return runMountDetached(cmd.Context(), a, spec)
 			}
@@ -182,6 +183,17 @@ func printMounted(out *output.Printer, m api.Mount, howToEnd string) error {
 	}
 	_, err := fmt.Fprintf(out.Stdout, "%s\n%s\n", describeMount(m), output.Printable(howToEnd))
 	return err
+}
+
+// warnIfWithheld says which of the folder's current files a mount does not show.
+func warnIfWithheld(ctx context.Context, out *output.Printer, spec mount.Spec) {
+	request := api.TreeRequest{Target: api.Target{Folder: spec.Folder}, Rev: api.Rev{Kind: api.RevHead}, OnlyWithheld: true}
+	_ = api.OpTree.Call(ctx, spec.Service, request, func(item api.TreeItem) error { // The mount works without its warning.
+		if item.Info != nil && item.Info.Notice != "" {
+			fmt.Fprintln(out.Stderr, output.Printable(item.Info.Notice))
+		}
+		return nil
+	})
 }
 
 func warnIfKept(out *output.Printer, m api.Mount) {

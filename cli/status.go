@@ -467,7 +467,11 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 		if more := f.Withheld - len(f.WithheldPaths); more > 0 {
 			fmt.Fprintf(w, "  and %s more\n", output.Count(uint64(more)))
 		}
-		fmt.Fprintln(w, "  to get them, ask the owner to rename them, or for a new invitation that you accept with --trust")
+		if f.Share != nil {
+			fmt.Fprintln(w, "  to get them, ask the owner to rename them, or for a new invitation that you accept with --trust")
+		} else {
+			fmt.Fprintln(w, "  a person has stored them; they are in history, and in that person's apps and browser")
+		}
 	}
 	if f.Skipped > 0 {
 		writeSkipped(w, f)

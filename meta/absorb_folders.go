@@ -200,6 +200,12 @@ func (a *absorber) merge(original Commit, cmd command.CommitCmd, authorName stri
 		a.result.LeftOut = append(a.result.LeftOut, authorName)
 		return 0, nil
 	}
+	byGuest, err := a.branch.State.d.isGuest(original.Node)
+	if err != nil {
+		return 0, err
+	}
+	branch := history.Open(a.branch.State.Rows(), cmd.Folder, original.Revision)
+	defer branch.Close()
 	cmd.Changes = changes
 	cmd.KeepLastEdit = true
 	e := a.entry
@@ -214,6 +220,10 @@ func (a *absorber) merge(original Commit, cmd command.CommitCmd, authorName stri
 			return err
 		}
 		reportAgain(c, open)
+		c.markAbsorbed(branch, byGuest)
+		if err := branch.Err(); err != nil {
+			return err
+		}
 		return c.suspendDoubted(cmd.Changes)
 	})
 	if err != nil {
@@ -225,10 +235,6 @@ func (a *absorber) merge(original Commit, cmd command.CommitCmd, authorName stri
 	}
 	if !original.ID.IsZero() { // The author or a carrier may still have it queued.
 		t.set(commitIDKey(cmd.Folder, original.ID), []byte{})
-	}
-	byGuest, err := a.branch.State.d.isGuest(original.Node)
-	if err != nil {
-		return 0, err
 	}
 	if out.Revision != 0 {
 		a.result.Saves++

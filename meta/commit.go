@@ -212,6 +212,9 @@ func (c *commit) write(result rules.Result) error {
 		if record := c.record(x.Copy); record != nil {
 			record.CopyOf = x.ID
 		}
+		if x.Kind == rules.ContentConflict {
+			c.passMark(x.ID, x.Copy)
+		}
 	}
 	c.tree.Write(c.t.batch, c.records, result.Aliases, func(before, after entry.Version) {
 		c.state.count(before, -1)

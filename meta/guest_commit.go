@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
@@ -77,6 +78,9 @@ func (w shareWriter) guestCommit(e logEntry, cmd command.GuestCommitCmd) (Outcom
 
 	e.env = Envelope{Node: s.Guest, Lane: s.Folder}
 	paths := s.Paths()
+	if cmd.PersonalNames {
+		paths = s.PathsAt(level.PersonalNames)
+	}
 	paths.beforeNameChecks = !cmd.CheckNames
 	paths.beforePathChecks = !cmd.CheckPaths
 	var save guestSave
@@ -166,7 +170,20 @@ func (g *guestSave) apply(proposed []entry.Change) error {
 	}
 	c.conflicts.reported = g.withoutRevivals(result.Conflicts, changes)
 	c.conflicts.changes = g.based
+	g.markProtected(result.Versions)
 	return c.write(result)
+}
+
+// markProtected marks the entries that have passed checkPlaces only because they will be withheld.
+func (g *guestSave) markProtected(versions []entry.Version) {
+	if !g.paths.own {
+		return
+	}
+	for _, v := range versions {
+		if !g.paths.mayName(v.Name, v.Kind) && g.paths.mayWithhold(g.c.base, v.ID) {
+			g.c.mark(v.ID)
+		}
+	}
 }
 
 // withoutRevivals leaves out the conflicts of changes that are based on a deletion, and so mean to take it back.
@@ -317,51 +334,18 @@ func (g *guestSave) completeContent(change *entry.Change, target entry.ID) {
 // checkPlaces refuses versions whose old or new place is closed to guests. If they only set the time
 // of a directory, it leaves them out instead.
 func (g *guestSave) checkPlaces(versions []entry.Version) ([]entry.Version, error) {
-	base := g.c.base
-	before := newLayout(g.paths, base, base.Head)
-	after := newLayout(g.paths, base, headsAfter(base, versions))
-	moves := moveCheck{paths: g.paths, tree: base, after: after.version, left: maxMoveCheck}
-	taken := make(map[entry.Location]bool, len(versions))
-	for _, v := range versions {
-		if v.IsLive() {
-			taken[v.Location] = true
-		}
-	}
+	check := newSaveCheck(g.paths, g.c.base, versions)
 	allowed := make([]entry.Version, 0, len(versions))
 	for _, v := range versions {
-		old, to := base.Head(v.ID), after.place(v.ID)
-		var from place
-		if old.Exists() {
-			from = before.place(v.ID)
-		}
-		takesEntriesAlong := v.Kind == entry.Dir && old.IsLive() && old.Location != v.Location
-		switch {
-		case from.closed && setsOnlyDirTime(old, v):
+		if old := g.c.base.Head(v.ID); setsOnlyDirTime(old, v) && check.isClosed(old) {
 			continue
-		case from.closed:
-			return nil, g.forbid(before.path(v.ID))
-		case to.closed, g.makesSidecar(old, v, taken):
-			return nil, g.forbid(after.path(v.ID))
-		case takesEntriesAlong && !moves.allows(v.ID, to, old.Parent == v.Parent):
-			return nil, g.forbid(after.path(v.ID))
+		}
+		if refusal, p := check.judge(v); refusal.Refuses() {
+			return nil, g.forbid(p)
 		}
 		allowed = append(allowed, v)
 	}
 	return allowed, nil
-}
-
-// makesSidecar reports whether v brings an entry to a place that MakesSidecar refuses, or moves a file next to
-// a sidecar from the same save. taken has the places of the save's entries.
-func (g *guestSave) makesSidecar(old, v entry.Version, taken map[entry.Location]bool) bool {
-	stays := old.IsLive() && old.Location == v.Location
-	if g.paths.beforeNameChecks || stays || !v.IsLive() {
-		return false
-	}
-	movesFile := old.IsLive() && v.Kind != entry.Dir
-	if movesFile && hasSidecar(v.Location, func(l entry.Location) bool { return taken[l] }) {
-		return true
-	}
-	return MakesSidecar(g.c.base, v.Location, v.Kind)
 }
 
 func setsOnlyDirTime(old, v entry.Version) bool {

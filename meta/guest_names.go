@@ -17,15 +17,14 @@ import (
 //
 // The state machine reads it. Adding a name changes the result of existing logs, unless a new field of
 // GuestCommitCmd guards that.
-var hookNames = slices.Concat(
+var hookNames = slices.Concat(toolNames, settingNames)
+
+// toolNames are the hookNames that keep everyone but the owner from moving or deleting the directory around them.
+var toolNames = slices.Concat(
 	// Version control and its hooks.
 	strings.Fields(`.githooks .git-hooks .gitconfig .husky .huskyrc* husky.config.* .lintstagedrc*
 		lint-staged.config.* .simple-git-hooks* simple-git-hooks.* .pre-commit-config.* .lefthook* lefthook.*
 		lefthook-local.* .hg .hgrc .jj .sl .svn`),
-	// Editors and their assistants.
-	strings.Fields(`.vscode *.code-workspace .idea .run .zed .devcontainer .devcontainer.json .claude .codex
-		.cursor .gemini .mcp.json .dir-locals.el .dir-locals-2.el .emacs .emacs.d .exrc _exrc .vim .vimrc _vimrc
-		.gvimrc _gvimrc .lvimrc .nvim.lua .nvimrc .lazy.lua`),
 	// Shells, and what they load on entering a directory.
 	strings.Fields(`.profile .bashrc .bash_profile .bash_login .bash_logout .bash_aliases .bash_completion .zshenv
 		.zprofile .zshrc .zlogin .zlogout .cshrc .tcshrc .kshrc .tmux.conf .xinitrc .xprofile .xsession .xsessionrc
@@ -33,6 +32,15 @@ var hookNames = slices.Concat(
 	// Package managers, debuggers and interpreters.
 	strings.Fields(`.cargo .mvn .npmrc .pnpmfile.cjs .yarn .yarnrc .yarnrc.yml .gdbinit .lldbinit .rprofile .renviron
 		.sqliterc`),
+)
+
+// settingNames are the hookNames that programs leave in whatever directory they open. A person may move or delete
+// the directory around them.
+var settingNames = slices.Concat(
+	// Editors and their assistants.
+	strings.Fields(`.vscode *.code-workspace .idea .run .zed .devcontainer .devcontainer.json .claude .codex
+		.cursor .gemini .mcp.json .dir-locals.el .dir-locals-2.el .emacs .emacs.d .exrc _exrc .vim .vimrc _vimrc
+		.gvimrc _gvimrc .lvimrc .nvim.lua .nvimrc .lazy.lua`),
 	// File managers.
 	strings.Fields(`autorun.inf desktop.ini .autorun .directory`),
 )
@@ -84,12 +92,13 @@ var ligatures = strings.NewReplacer(
 	"\u00df", "ss", "\u1e9e", "ss", "\ufb00", "ff", "\ufb01", "fi", "\ufb02", "fl", "\ufb03", "ffi", "\ufb04", "ffl",
 )
 
-func isHookName(folded string) bool {
+// isAmong reports whether a name matches one of names, which are hookNames.
+func isAmong(names []string, folded string) bool {
 	stem, extension, isShort := splitShortName(folded)
 	if isShort {
-		return slices.ContainsFunc(hookNames, func(long string) bool { return abbreviates(stem, extension, long) })
+		return slices.ContainsFunc(names, func(long string) bool { return abbreviates(stem, extension, long) })
 	}
-	return slices.ContainsFunc(hookNames, func(pattern string) bool { return matchesPattern(folded, pattern) })
+	return slices.ContainsFunc(names, func(pattern string) bool { return matchesPattern(folded, pattern) })
 }
 
 // matchesPattern reports whether a name matches an element of hookNames.

@@ -1,10 +1,14 @@
 package meta
 
 import (
+	"cmp"
+	"iter"
 	"regexp"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 	"github.com/lockstep-sync/lockstep/meta/rules"
@@ -31,53 +35,116 @@ type GuestPaths struct {
 	beforeNameChecks bool
 	// beforePathChecks is true for a save without GuestCommitCmd.CheckPaths.
 	beforePathChecks bool
+	// person is true for a person's save with GuestCommitCmd.PersonalNames, and own if that is to their own folder.
+	person, own bool
+	// allowsSettings is true in the result of forContents for a person.
+	allowsSettings bool
 }
 
-// fits reports whether a path is neither too deep nor too long for a guest.
-func (g GuestPaths) fits(depth, length int) bool {
+// sizeRule returns the rule that a path breaks by being too deep or too long for a guest, or 0.
+func (g GuestPaths) sizeRule(depth, length int) PathRule {
+	longest := MaxGuestPath
 	if g.beforePathChecks {
-		return depth <= MaxGuestDepth && length <= id.MaxPath
+		longest = id.MaxPath
 	}
-	return depth <= MaxGuestDepth && length <= MaxGuestPath
+	switch {
+	case depth > MaxGuestDepth:
+		return RuleDepth
+	case length > longest:
+		return RuleLength
+	}
+	return 0
 }
 
-// Paths returns the rules for the paths that the share may change.
+// Paths returns the rules for the paths that the share may change at every level.
 func (s Share) Paths() GuestPaths { return GuestPaths{AllowHooks: s.AllowHooks} }
+
+// PathsAt is like Paths for one level. From level.PersonalNames on, a person may move or delete a directory that
+// contains settingNames. In their own folder they may also use every name, but for entries that are then withheld;
+// see IsWithheld.
+func (s Share) PathsAt(l level.Level) GuestPaths {
+	paths := s.Paths()
+	paths.person = l >= level.PersonalNames && s.Kind == command.SharePerson
+	paths.own = paths.person && s.IsPerson()
+	return paths
+}
+
+// forContents returns the rules for entries that are moved or deleted only because their directory is.
+func (g GuestPaths) forContents() GuestPaths {
+	g.allowsSettings = g.person
+	return g
+}
 
 // MayChange reports whether a guest may create, edit, move or delete an entry at p, judging by names
 // alone. It may not touch symlinks, ignore files, .lockstep, .git, directories named *.git, anything in
 // those, or a file named HEAD, which every repository needs. Nor may it touch sidecars of databases
 // or, without AllowHooks, the hookNames. That includes each spelling that some file system takes for
-// such a name.
+// such a name. It makes no exception for an own folder, where the answer depends on the entries.
 func (g GuestPaths) MayChange(p id.Path, kind entry.Kind) bool {
-	if p.Check() != nil || !g.fits(p.Depth(), len(p)) || !g.mayName(p.Base(), kind) {
-		return false
-	}
-	for name := range strings.SplitSeq(string(p.Dir()), "/") {
-		if !g.mayName(name, entry.Dir) {
-			return false
-		}
-	}
-	return true
+	return p.Check() == nil && !g.Check(p, kind).Refuses()
 }
 
-// MayChangeIn is like MayChange, but also knows the bare repositories in t, whatever their names.
+// Check is like MayChange for a valid path, and says why.
+func (g GuestPaths) Check(p id.Path, kind entry.Kind) PathRefusal {
+	if rule := g.sizeRule(p.Depth(), len(p)); rule != 0 {
+		return PathRefusal{Rule: rule, Path: p}
+	}
+	return g.checkNames(p, kind)
+}
+
+func (g GuestPaths) checkNames(p id.Path, kind entry.Kind) PathRefusal {
+	for at, atKind := range descend(p, kind) {
+		if rule := g.nameRule(at.Base(), atKind); rule != 0 {
+			return PathRefusal{Rule: rule, Path: at}
+		}
+	}
+	return PathRefusal{}
+}
+
+// descend yields the directories above p, from the top, and then p with its kind.
+func descend(p id.Path, kind entry.Kind) iter.Seq2[id.Path, entry.Kind] {
+	return func(yield func(id.Path, entry.Kind) bool) {
+		for i := range len(p) {
+			if p[i] == '/' && !yield(p[:i], entry.Dir) {
+				return
+			}
+		}
+		yield(p, kind)
+	}
+}
+
+// MayChangeIn is like MayChange, but also knows the bare repositories in t, whatever their names, and what
+// a person may change in their own folder.
 func (g GuestPaths) MayChangeIn(t *history.Tree, p id.Path, kind entry.Kind) bool {
-	if !g.MayChange(p, kind) {
-		return false
+	return p.Check() == nil && !g.CheckIn(t, p, kind).Refuses()
+}
+
+// CheckIn is like MayChangeIn for a valid path, and says why.
+func (g GuestPaths) CheckIn(t *history.Tree, p id.Path, kind entry.Kind) PathRefusal {
+	if rule := g.sizeRule(p.Depth(), len(p)); rule != 0 {
+		return PathRefusal{Rule: rule, Path: p}
 	}
-	dir := entry.Root
-	for name := range strings.SplitSeq(string(p), "/") {
-		if !gitRoleOf(t, dir).admits(name) {
-			return false
+	reached, exists := entry.Root, true
+	for at, atKind := range descend(p, kind) {
+		if exists && !g.gitRoleOf(t, reached).admits(at.Base()) {
+			return PathRefusal{Rule: RuleGit, Path: at}
 		}
-		child, ok := t.Child(entry.Location{Parent: dir, Name: name})
-		if !ok {
-			return true
+		if exists {
+			reached, exists = t.Child(entry.Location{Parent: reached, Name: at.Base()})
 		}
-		dir = child
+		rule := g.nameRule(at.Base(), atKind)
+		if rule == 0 {
+			continue
+		}
+		isMachines := exists && !g.mayWithhold(t, reached)
+		if !g.own || rule == RuleSymlink || isMachines {
+			return PathRefusal{Rule: rule, Path: at}
+		}
 	}
-	return kind != entry.Dir || gitRoleOf(t, dir) != gitRepository
+	if exists && kind == entry.Dir && g.gitRoleOf(t, reached) == gitRepository {
+		return PathRefusal{Rule: RuleGit, Path: p}
+	}
+	return PathRefusal{}
 }
 
 // MayMove reports whether a guest may move or rename the directory dir of t to the path to, as far as
@@ -85,9 +152,10 @@ func (g GuestPaths) MayChangeIn(t *history.Tree, p id.Path, kind entry.Kind) boo
 // them may get another meaning.
 // None may be an ignore file, because another directory could then take the path without its rules.
 // None may be a sidecar, a hook or part of a repository, which would then act on another directory.
+// Share.PathsAt has the exceptions for people.
 func (g GuestPaths) MayMove(t *history.Tree, dir entry.ID, to id.Path) bool {
-	check := moveCheck{paths: g, tree: t, after: t.Head, left: maxMoveCheck}
-	return check.allows(dir, place{depth: to.Depth(), length: len(to)}, t.Path(dir).Dir() == to.Dir())
+	moves := moveCheck{paths: g.forContents(), tree: t, after: t.Head, left: maxMoveCheck}
+	return !moves.check(dir, place{depth: to.Depth(), length: len(to)}, t.Path(dir).Dir() == to.Dir()).Refuses()
 }
 
 // shortName matches the 8.3 names that Windows may give to the protected names that start with a dot.
@@ -115,6 +183,33 @@ func (g GuestPaths) mayName(name string, kind entry.Kind) bool {
 		return !anyPart(rules.OriginalName(name), kind, isProtectedName)
 	}
 	return !standsFor(name, kind, isProtectedName) && !standsFor(name, kind, g.isActiveName)
+}
+
+// nameRule returns the rule by which mayName refuses a name, or 0.
+func (g GuestPaths) nameRule(name string, kind entry.Kind) PathRule {
+	switch {
+	case g.mayName(name, kind):
+		return 0
+	case kind == entry.Symlink:
+		return RuleSymlink
+	}
+	return ruleOfProtected(name, kind)
+}
+
+// ruleOfProtected returns the rule that covers a name which is known to be protected.
+func ruleOfProtected(name string, kind entry.Kind) PathRule {
+	isIgnoreName := func(folded string, _ bool) bool { return folded == ignoreFileName || folded == ".stignore" }
+	switch {
+	case standsFor(name, kind, isIgnoreName):
+		return RuleIgnoreFile
+	case HasReservedName(id.Path(name)):
+		return RuleReserved
+	case standsFor(name, kind, isProtectedName):
+		return RuleGit
+	case standsFor(name, kind, isSidecarName):
+		return RuleSidecar
+	}
+	return RuleHook
 }
 
 // standsFor reports whether matches accepts any of the folded names that an entry can come to have.
@@ -157,7 +252,10 @@ func (g GuestPaths) isActiveName(folded string, isDir bool) bool {
 	if isSidecarName(folded, isDir) {
 		return true
 	}
-	return !g.AllowHooks && isHookName(folded)
+	if g.allowsSettings {
+		return !g.AllowHooks && isAmong(toolNames, folded)
+	}
+	return !g.AllowHooks && isAmong(hookNames, folded)
 }
 
 func isProtectedName(folded string, isDir bool) bool {
@@ -233,7 +331,7 @@ const (
 )
 
 // gitRoleOf applies Git's test for a repository. A guest cannot change the answer.
-func gitRoleOf(t *history.Tree, dir entry.ID) gitRole {
+func (g GuestPaths) gitRoleOf(t *history.Tree, dir entry.ID) gitRole {
 	has := func(name string) bool {
 		_, ok := t.Child(entry.Location{Parent: dir, Name: name})
 		return ok
@@ -241,6 +339,8 @@ func gitRoleOf(t *history.Tree, dir entry.ID) gitRole {
 	head, ok := t.Child(entry.Location{Parent: dir, Name: "HEAD"})
 	switch {
 	case !ok || t.Head(head).Kind == entry.Dir:
+		return gitNone
+	case g.own && t.IsMarked(head): // No machine has this file.
 		return gitNone
 	case has("objects") && has("refs"), has("commondir"):
 		return gitRepository
@@ -260,10 +360,14 @@ func (r gitRole) admits(name string) bool {
 // place describes where an entry is.
 type place struct {
 	depth, length int // of its path
-	// closed is true if a guest may change neither the entry nor anything below it.
-	closed bool
-	role   gitRole
+	// closedBy, unless it is 0, lets a guest change neither the entry nor anything below it. closedAt is the
+	// topmost entry that breaks a rule.
+	closedBy PathRule
+	closedAt entry.ID
+	role     gitRole
 }
+
+func (p place) isClosed() bool { return p.closedBy != 0 }
 
 // child returns the depth and the length of the path of an entry in p.
 func (p place) child(name string) place {
@@ -279,7 +383,7 @@ type layout struct {
 }
 
 func newLayout(paths GuestPaths, before *history.Tree, version func(entry.ID) entry.Version) layout {
-	root := place{length: -1, role: gitRoleOf(before, entry.Root)}
+	root := place{length: -1, role: paths.gitRoleOf(before, entry.Root)}
 	return layout{paths: paths, before: before, version: version, dirs: map[entry.ID]place{entry.Root: root}}
 }
 
@@ -288,18 +392,45 @@ func (l layout) place(i entry.ID) place {
 		return p
 	}
 	v := l.version(i)
+	if v.Kind == entry.Dir {
+		// Changes that the conflict rules have not seen yet can form a cycle, which would recurse for ever.
+		l.dirs[i] = place{length: id.MaxPath, closedBy: RuleDepth, closedAt: i}
+	}
 	parent := l.place(v.Parent)
 	p := parent.child(v.Name)
 	if v.Kind == entry.Dir {
-		p.role = gitRoleOf(l.before, i)
+		p.role = l.paths.gitRoleOf(l.before, i)
 	}
-	tooLong := !l.paths.fits(p.depth, p.length)
-	protected := p.role == gitRepository || !parent.role.admits(v.Name) || !l.paths.mayName(v.Name, v.Kind)
-	p.closed = parent.closed || tooLong || protected
+	if parent.isClosed() {
+		p.closedBy = parent.closedBy
+		p.closedAt = parent.closedAt
+	} else {
+		p.closedBy = cmp.Or(l.paths.sizeRule(p.depth, p.length), l.entryRule(v, p.role, parent.role))
+		p.closedAt = i
+	}
 	if v.Kind == entry.Dir {
 		l.dirs[i] = p
 	}
 	return p
+}
+
+// entryRule returns the rule that v breaks by its name or by the roles of itself and its parent, or 0.
+func (l layout) entryRule(v entry.Version, role, parentRole gitRole) PathRule {
+	if role == gitRepository || !parentRole.admits(v.Name) {
+		return RuleGit
+	}
+	rule := l.paths.nameRule(v.Name, v.Kind)
+	isForName := rule != 0 && rule != RuleSymlink
+	if isForName && l.paths.mayWithhold(l.before, v.ID) {
+		return 0
+	}
+	return rule
+}
+
+// refusal says why the place of an entry is closed.
+func (l layout) refusal(i entry.ID) PathRefusal {
+	p := l.place(i)
+	return PathRefusal{Rule: p.closedBy, Path: l.path(p.closedAt)}
 }
 
 // path returns an entry's path, or "" if that is too long.
@@ -319,42 +450,67 @@ type moveCheck struct {
 	left  int // entries that may still be read
 }
 
-// allows checks the descendants of dir, which gets the place to. inPlace is true if it keeps its parent.
-func (m *moveCheck) allows(dir entry.ID, to place, inPlace bool) bool {
-	return m.walk(dir, to, func(v entry.Version, at place) bool {
+// check examines the descendants of dir, which gets the place to. inPlace is true if it keeps its parent.
+func (m *moveCheck) check(dir entry.ID, to place, inPlace bool) PathRefusal {
+	rule, culprit := m.walk(dir, to, func(v entry.Version, at place) PathRule {
 		switch {
-		case foldName(v.Name) == ignoreFileName, standsFor(v.Name, v.Kind, m.paths.isActiveName):
-			return false
-		case !m.paths.beforePathChecks && standsFor(v.Name, v.Kind, isProtectedName):
-			return false
+		case m.pinsDirectory(v):
+			return ruleOfProtected(v.Name, v.Kind)
 		case !m.paths.beforePathChecks && at.length > MaxGuestPath:
-			return false
+			return RuleLength
 		case inPlace:
-			return true
+			return 0
 		case v.Kind == entry.Symlink && mayClimb(v.Target, at.depth-to.depth):
-			return false
+			return RuleSymlink
+		case at.depth > MaxGuestDepth:
+			return RuleDepth
 		}
-		return at.depth <= MaxGuestDepth
+		return 0
 	})
+	switch {
+	case rule == 0:
+		return PathRefusal{}
+	case rule == RuleMoveSize:
+		return PathRefusal{Rule: rule, Path: m.tree.Path(dir)}
+	case m.tree.Head(culprit).Kind == entry.Symlink:
+		rule = RuleSymlink // Its name may be why, but must not be shown.
+	}
+	return PathRefusal{Rule: rule, Path: m.tree.Path(culprit), InMoved: true}
 }
 
-// walk reports whether all entries that move with dir are acceptable. dir gets the place to.
-func (m *moveCheck) walk(dir entry.ID, to place, accepts func(v entry.Version, at place) bool) bool {
+// pinsDirectory reports whether the name of v keeps the directories above it from being moved.
+func (m *moveCheck) pinsDirectory(v entry.Version) bool {
+	isActive := foldName(v.Name) == ignoreFileName || standsFor(v.Name, v.Kind, m.paths.isActiveName)
+	isProtected := !m.paths.beforePathChecks && standsFor(v.Name, v.Kind, isProtectedName)
+	if !isActive && !isProtected {
+		return false
+	}
+	return !m.paths.mayWithhold(m.tree, v.ID)
+}
+
+// walk returns the first rule that an entry which moves with dir breaks, and that entry. dir gets the place to.
+func (m *moveCheck) walk(dir entry.ID, to place, judge func(v entry.Version, at place) PathRule) (PathRule, entry.ID) {
 	for i := range m.tree.Children(dir) {
 		m.left--
+		if m.left < 0 {
+			return RuleMoveSize, dir
+		}
 		v := m.after(i)
+		if !v.IsLive() || v.Parent != dir { // It stays behind.
+			continue
+		}
 		at := to.child(v.Name)
-		switch {
-		case m.left < 0:
-			return false
-		case !v.IsLive() || v.Parent != dir: // It stays behind.
-		case !accepts(v, at):
-			return false
-		case v.Kind == entry.Dir && !m.walk(i, at, accepts):
-			return false
+		if rule := judge(v, at); rule != 0 {
+			return rule, i
+		}
+		if v.Kind != entry.Dir {
+			continue
+		}
+		if rule, culprit := m.walk(i, at, judge); rule != 0 {
+			return rule, culprit
 		}
 	}
-	return true
+	return 0, dir
 }
 
 // mayClimb reports whether following a symlink's target may go up by the given number of levels.

@@ -87,6 +87,7 @@ func (r *rollback) value(then history.Record) entry.Entry {
 	for _, now := range []entry.Version{samePath.Version, r.paths.Head(then.ID)} {
 		if now.IsLive() && now.Kind == entry.File {
 			now.Location = then.Location
+			r.c.passMark(now.ID, then.ID)
 			return now.Entry
 		}
 	}
@@ -196,6 +197,7 @@ func (r *rollback) planSubtree(root id.Path) iter.Seq[entry.Change] {
 					restoredID = now.ID
 					deleteOccupant = false
 				}
+				r.c.passMark(then.ID, restoredID)
 				if then.Kind == entry.Dir {
 					substitutes[then.ID] = restoredID
 				}
@@ -239,7 +241,9 @@ func (r *rollback) ensureDir(p id.Path) (entry.ID, error) {
 func (r *rollback) restore(x entry.Version, parent entry.ID) entry.ID {
 	x.Parent = parent
 	if r.paths.Head(x.ID).IsLive() {
-		x.ID = r.c.derive("entry", x.ID)
+		substitute := r.c.derive("entry", x.ID)
+		r.c.passMark(x.ID, substitute)
+		x.ID = substitute
 	}
 	r.structural = append(r.structural, r.c.change(x.ID, x.Entry))
 	return x.ID

@@ -76,6 +76,8 @@ type TreeRequest struct {
 	// Lease protects the listed versions from pruning and garbage collection until emit returns
 	// from a final item with End set.
 	Lease bool `json:"lease,omitempty"`
+	// OnlyWithheld asks for nothing but a TreeInfo whose Notice says which paths are withheld. Its counts are zero.
+	OnlyWithheld bool `json:"only_withheld,omitempty"`
 }
 
 // TagRequest creates or removes a tag.

@@ -284,8 +284,8 @@ type FolderStatus struct {
 	StillSynced int `json:"still_synced,omitempty"`
 	// IgnoredHere counts the paths that other nodes sync, but that this node's own ignore rules leave out.
 	IgnoredHere int `json:"ignored_here,omitempty"`
-	// Withheld counts the symlinks, hooks and the like that a guest does not install. WithheldPaths lists
-	// up to 20 of them for display.
+	// Withheld counts the symlinks, hooks and the like of other people that this machine does not install.
+	// WithheldPaths lists up to 20 of them for display.
 	Withheld      int      `json:"withheld,omitempty"`
 	WithheldPaths []string `json:"withheld_paths,omitempty"`
 	// UnsentPaths lists, for display, up to 20 paths with saves that a stopped share has not sent.

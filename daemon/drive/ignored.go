@@ -11,7 +11,9 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
 	"github.com/lockstep-sync/lockstep/meta/rules"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
@@ -25,13 +27,13 @@ type ignoreFile struct {
 	version entry.Version
 }
 
-// ignoreFilesAbove returns the ignore files that apply to p, whose parent must exist.
-func ignoreFilesAbove(tree rules.Tree, p id.Path) (files []ignoreFile) {
+// ignoreFilesAbove returns the ignore files that apply to p, whose parent must exist. A person's have no effect.
+func ignoreFilesAbove(tree *history.Tree, p id.Path) (files []ignoreFile) {
 	var dir id.Path
 	parent := entry.Root
 	for name := range strings.SplitSeq(string(p), "/") {
 		if e, ok := tree.Child(entry.Location{Parent: parent, Name: ignore.Name}); ok {
-			if x := tree.Head(e); x.Kind == entry.File {
+			if x := tree.Head(e); x.Kind == entry.File && !meta.IsWithheld(tree, x) {
 				files = append(files, ignoreFile{dir: dir, version: x})
 			}
 		}
@@ -105,7 +107,7 @@ func (p ruledPath) join(name string) ruledPath {
 }
 
 // checkBelow refuses to move or copy the directory dir if that makes an entry below it ignored.
-func checkBelow(ctx context.Context, tree rules.Tree, dir entry.ID, from, to ruledPath) error {
+func (via route) checkBelow(ctx context.Context, tree rules.Tree, dir entry.ID, from, to ruledPath) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -116,13 +118,19 @@ func checkBelow(ctx context.Context, tree rules.Tree, dir entry.ID, from, to rul
 		isDir := x.Kind == entry.Dir
 		source := from.join(x.Name)
 		target := to.join(x.Name)
-		if after.Match(target.path, isDir).Ignored() && !before.Match(source.path, isDir).Ignored() {
-			return refusedAt(reason.DriveIgnored, target.path)
+		if via.Withholds(target.path, x.Kind) {
+			continue
+		}
+		if after.Match(target.path, isDir).Ignored() {
+			wasOnMachines := !via.Withholds(source.path, x.Kind)
+			if !wasOnMachines || !before.Match(source.path, isDir).Ignored() {
+				return refusedAt(reason.DriveIgnored, target.path)
+			}
 		}
 		if !isDir {
 			continue
 		}
-		if err := checkBelow(ctx, tree, child, source, target); err != nil {
+		if err := via.checkBelow(ctx, tree, child, source, target); err != nil {
 			return err
 		}
 	}

@@ -21,7 +21,7 @@ func (w *Writer) checkSidecar(ctx context.Context, r changeRequest, data io.Read
 	p := id.Path(r.Path)
 	isTransfer := r.Action == api.DriveRename || r.Action == api.DriveCopy
 	bringsContent := isTransfer || data != nil
-	if !bringsContent || !sqlite.HasSidecarName(p) {
+	if !bringsContent || !sqlite.HasSidecarName(p) || via.Withholds(p, entry.File) {
 		return nil
 	}
 	var source, database entry.Version

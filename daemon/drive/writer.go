@@ -33,6 +33,8 @@ type Committer interface {
 	Allow(v *meta.View, changes []entry.Change) error
 	// Room returns the most data to accept in bytes, or -1.
 	Room() int64
+	// Withholds reports whether machines will keep what is saved at p off their disks.
+	Withholds(p id.Path, kind entry.Kind) bool
 	// Commit is called with the content durable and leased, and returns once the command is queued. wait then
 	// returns when this machine has applied it.
 	Commit(ctx context.Context, changes []entry.Change) (wait func(context.Context) error, err error)
@@ -88,7 +90,7 @@ type route struct {
 	turn *sync.Mutex
 	// untrusted is set for a share, which must not get ignored names in by moving their directory.
 	untrusted bool
-	// unmerged is nil for a share, which cannot change a Git directory.
+	// unmerged is nil for a share, which cannot change a Git directory that machines have.
 	unmerged *unmergedRepositories
 }
 
@@ -208,6 +210,9 @@ func (w *Writer) checkEarly(ctx context.Context, r changeRequest, via route) err
 	if err != nil || !plan.addsPath {
 		return err
 	}
+	if via.Withholds(p, plan.result.Kind) { // Ignore rules are about the machines' disks.
+		return nil
+	}
 	targetRules, err := w.ignored.load(ctx, via.folder, files)
 	if err != nil {
 		return err
@@ -223,7 +228,7 @@ func (w *Writer) checkEarly(ctx context.Context, r changeRequest, via route) err
 		return err
 	}
 	return via.readTree(func(_ *meta.View, tree *history.Tree) error {
-		return checkBelow(ctx, tree, plan.sourceDir, ruledPath{path: from, rules: sourceRules}, ruledPath{path: p, rules: targetRules})
+		return via.checkBelow(ctx, tree, plan.sourceDir, ruledPath{path: from, rules: sourceRules}, ruledPath{path: p, rules: targetRules})
 	})
 }
 
@@ -304,6 +309,11 @@ func (via route) plan(r changeRequest, inspect func(*history.Tree, changePlan)) 
 		if err != nil {
 			return err
 		}
+		if r.Action == api.DriveCopy && !via.untrusted && plan.sourceDir != entry.Root && tree.HasMarks() {
+			if err := checkNoneWithheld(tree, plan.sourceDir); err != nil {
+				return err
+			}
+		}
 		folder := v.In(via.folder)
 		head, err := folder.Head()
 		if err != nil {
@@ -318,6 +328,24 @@ func (via route) plan(r changeRequest, inspect func(*history.Tree, changePlan)) 
 		return via.Allow(v, plan.changes)
 	})
 	return plan, err
+}
+
+// checkNoneWithheld refuses to copy a directory that contains a withheld entry. The copy would be this machine's,
+// and so would be installed.
+func checkNoneWithheld(tree *history.Tree, dir entry.ID) error {
+	for child := range tree.Children(dir) {
+		x := tree.Head(child)
+		if meta.IsWithheld(tree, x) {
+			return refusedAt(reason.NotRestorable, tree.Path(child))
+		}
+		if x.Kind != entry.Dir {
+			continue
+		}
+		if err := checkNoneWithheld(tree, child); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (via route) readTree(fn func(*meta.View, *history.Tree) error) error {
@@ -439,6 +467,9 @@ func (ownLane) Allow(*meta.View, []entry.Change) error { return nil }
 
 // Room implements Committer.
 func (ownLane) Room() int64 { return -1 }
+
+// Withholds implements Committer.
+func (ownLane) Withholds(id.Path, entry.Kind) bool { return false }
 
 // Commit implements Committer, but waits only until the queue is durable.
 func (l ownLane) Commit(_ context.Context, changes []entry.Change) (func(context.Context) error, error) {

@@ -148,7 +148,7 @@ func (c *census) findStillSynced(ctx context.Context) (tops []id.Path, count int
 	return tops, count, err
 }
 
-// Withheld describes the entries of the head that a guest does not install, because they could make a
+// Withheld describes the entries of the head that this node does not install, because they could make a
 // program run or read something outside the folder.
 type Withheld struct {
 	// Count counts the topmost paths, and Sample has the first of them.
@@ -161,13 +161,16 @@ const maxWithheldSample = 20
 // countWithheld keeps Info.Withheld current.
 func (c *census) countWithheld(ctx context.Context) {
 	before := c.board.get()
-	if c.scope.guest == nil || !before.pulls.LeavesOut {
+	if !before.pulls.LeavesOut {
 		return
 	}
 	view := c.ws.Machine.View()
 	defer view.Close()
 	head := view.In(c.ws.ID).Entries()
 	withholding := c.scope.guest.Withholding(head)
+	if withholding.IsZero() {
+		return
+	}
 	var found Withheld
 	var search func(id.Path, entry.ID)
 	search = func(dir id.Path, parent entry.ID) {

@@ -36,7 +36,7 @@ func (e *Editor) SendsEdits() bool { return !e.scope.receiveOnly() }
 // Includes reports whether this node syncs the path of an edit.
 func (e *Editor) Includes(x Edit) bool {
 	kind := cmp.Or(x.New.Kind, x.Old.Kind)
-	return e.scope.includes(x.Path, kind == entry.Dir) && !e.scope.withholds(x.Path, kind)
+	return e.scope.includes(x.Path, kind == entry.Dir) && !e.scope.withholdsEdit(x.Path, kind)
 }
 
 // Edit changes the disk as the user would, so the result syncs like any other local change. It needs
@@ -127,7 +127,7 @@ func (e *Editor) planEdits(edits []Edit) ([]reconcile.Op, error) {
 		if !row.SameContent(x.Old) || row.OffDisk() { // A later pull would undo the edit.
 			blocked = append(blocked, Blocked{x.Path, reason.AwaitingPull()})
 		}
-		if x.New.Exists() && e.scope.withholds(x.Path, x.New.Kind) {
+		if x.New.Exists() && e.scope.withholdsEdit(x.Path, x.New.Kind) {
 			blocked = append(blocked, Blocked{x.Path, reason.PathWithheld()})
 		}
 		value := x.New.At(entry.Location{Parent: row.Parent, Name: x.Path.Base()})

@@ -211,6 +211,9 @@ func (l *loop) withTrees(view *meta.View, fn func(trees) error) error {
 	}
 	t.ReceiveOnly = l.scope.receiveOnly()
 	t.Withholding = l.scope.guest.Withholding(remote)
+	if !t.Withholding.IsZero() {
+		t.Includes = l.scope.includes
+	}
 	if err := fn(t); err != nil {
 		return err
 	}
@@ -289,6 +292,9 @@ func (l *loop) ingest(t trees) error {
 		}
 		defer f.Close()
 		t.NewGate = func() reconcile.Gate { return l.gate.ForSave(t.remote, f, l.outbox.Cost()) }
+	}
+	if l.gate == nil && !t.Withholding.IsZero() {
+		t.NewGate = func() reconcile.Gate { return guestgate.ForMember(t.Withholding) }
 	}
 	updates, planned, err := l.ingester.Plan(t.State, t.err, l.jobs.installing)
 	if err != nil {
@@ -378,6 +384,9 @@ func (l *loop) followHead(t trees) error {
 		l.noteAuthor(head.Proposer()) // Only the carrier can supply what a guest has saved.
 		l.jobs.cancelDeleted(t)
 		l.scope.guest.RecheckRepositories(l.pulls, t.head, previous)
+		if l.gate == nil && !t.Withholding.IsZero() { // A name that was withheld may be free now.
+			l.ingester.Retry()
+		}
 	}
 
 	// Only two kinds of entries can have come to differ: those with new versions, and those whose queued

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
@@ -105,12 +106,19 @@ func (s *scope) isStranded(f vfs.FS, p id.Path, kind vfs.Kind) bool {
 
 // withholds reports whether this node must not install an entry at p.
 func (s *scope) withholds(p id.Path, kind entry.Kind) bool {
-	if s.guest == nil {
-		return false
-	}
 	v := s.ws.Machine.View()
 	defer v.Close()
 	return s.guest.Withholding(v.In(s.ws.ID).Entries()).Covers(p, kind)
+}
+
+// withholdsEdit is like withholds for an edit that brings a version from history. An edit does not say whose that
+// version is, so it may write no protected name in a folder where a person has ever used one.
+func (s *scope) withholdsEdit(p id.Path, kind entry.Kind) bool {
+	v := s.ws.Machine.View()
+	defer v.Close()
+	head := v.In(s.ws.ID).Entries()
+	mayBePersons := head.HasMarks() && meta.HasProtectedName(p, kind)
+	return mayBePersons || s.guest.Withholding(head).Covers(p, kind)
 }
 
 // isPrivate reports whether p is ignored, although the other party has put the entry e there. What the

@@ -149,7 +149,7 @@ type Info struct {
 	StillSynced int
 	// IgnoredHere counts the paths of the head that this node's own ignore rules leave out. It lags too.
 	IgnoredHere int
-	// Withheld is zero except on a guest. It lags too.
+	// Withheld lags too.
 	Withheld Withheld
 	// Stranded is the result of the last search of the excluded places. See StrandedSearch.Refresh.
 	Stranded vacate.Stranded

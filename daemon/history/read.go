@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -44,13 +46,19 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 	}
 	info.Path, info.PathB64 = api.EncodePath(string(p))
 	purged := 0
-	withheld := 0
+	var withheld withheldPaths
 	revision := history.Open(v.Rows(), f.ID, c.Revision)
 	defer revision.Close()
 	withholding := s.guest.Withholding(revision)
+	if r.OnlyWithheld && withholding.IsZero() {
+		if err := revision.Err(); err != nil {
+			return err
+		}
+		return emit(api.TreeItem{Info: &api.TreeInfo{Folder: f.Name}})
+	}
 	err = folder.Tree(p, c.Revision, func(x meta.Version) error {
 		if withholding.Covers(x.Path, x.Entry.Kind) {
-			withheld++
+			withheld.add(x.Path)
 			if x.Path == p {
 				return reason.Because(reason.Explained(), reason.NotRestorable(string(p)))
 			}
@@ -83,12 +91,14 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 	if err := revision.Err(); err != nil {
 		return err
 	}
+	if r.OnlyWithheld {
+		return emit(api.TreeItem{Info: &api.TreeInfo{Folder: f.Name, Notice: withheld.notice()}})
+	}
 	if p != "" && info.Files+info.Dirs+info.Symlinks == 0 {
 		return s.resolver.NotExistError(v, f, p, c.Revision)
 	}
 	info.Notice = revisions.NotePurged(info.Notice, purged, s.hasCheckpoints)
-	if withheld > 0 {
-		leftOut := api.Message(reason.LeftOutOfTree(withheld))
+	if leftOut := withheld.notice(); leftOut != "" {
 		info.Notice = revisions.JoinNotices(info.Notice, leftOut)
 	}
 	if r.Lease {
@@ -121,6 +131,42 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 		return nil
 	}
 	return emit(api.TreeItem{End: true})
+}
+
+// maxNamedWithheld limits the paths in a notice.
+const maxNamedWithheld = 20
+
+// withheldPaths counts the paths that a tree leaves out, and names the first of the topmost ones.
+type withheldPaths struct {
+	count   int
+	named   []id.Path
+	hasMore bool
+}
+
+// add takes a directory before its contents.
+func (w *withheldPaths) add(p id.Path) {
+	w.count++
+	switch {
+	case slices.ContainsFunc(w.named, p.Below):
+	case len(w.named) < maxNamedWithheld:
+		w.named = append(w.named, p)
+	default:
+		w.hasMore = true
+	}
+}
+
+func (w *withheldPaths) notice() string {
+	if w.count == 0 {
+		return ""
+	}
+	var names []string
+	for _, p := range w.named {
+		names = append(names, api.InertPath(p))
+	}
+	if w.hasMore {
+		names = append(names, "...")
+	}
+	return api.Message(reason.LeftOutOfTree(strings.Join(names, ", "), w.count))
 }
 
 // cat writes a version of a file to the writer returned by start, fetching missing chunks from

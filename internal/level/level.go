@@ -15,6 +15,8 @@ const (
 	Floor Level = 24
 	// Aside adds revisions that keep content which was set aside, without making it current.
 	Aside Level = 25
+	// PersonalNames lets people use protected names in their own folders, and move directories that contain settings.
+	PersonalNames Level = 25
 
 	// Latest is the highest level that has been defined.
 	Latest = Aside

@@ -13,11 +13,17 @@ type addition struct {
 // additions lists all that commands have gained since level.Floor.
 var additions = []addition{
 	{level.Aside, setsAside},
+	{level.PersonalNames, usesPersonalNames},
 }
 
 func setsAside(c Command) bool {
 	commit, ok := c.(CommitCmd)
 	return ok && commit.Origin == OriginSetAside
+}
+
+func usesPersonalNames(c Command) bool {
+	save, ok := c.(GuestCommitCmd)
+	return ok && save.PersonalNames
 }
 
 // Requires returns the lowest level at which c may be queued or sent.

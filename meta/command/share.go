@@ -229,29 +229,34 @@ type GuestCommitCmd struct {
 	// CheckPaths also refuses paths that are longer than meta.MaxGuestPath, including those below a moved
 	// directory, and the move of a directory with a repository in it. The same applies to it as to CheckNames.
 	CheckPaths bool
+	// PersonalNames judges a person's save by the rules of level.PersonalNames; see meta.Share.PathsAt. It has no
+	// effect on the saves of other shares.
+	PersonalNames bool
 }
 
 func (GuestCommitCmd) isCommand() {}
 
 type wireGuestCommit struct {
-	Share      []byte `codec:"s"`
-	Guest      []byte `codec:"g"`
-	Save       []byte `codec:"i,omitempty"`
-	Changes    []byte `codec:"c"` // see history.AppendChange
-	Charge     int64  `codec:"q,omitempty"`
-	CheckNames bool   `codec:"n,omitempty"`
-	CheckPaths bool   `codec:"p,omitempty"`
+	Share         []byte `codec:"s"`
+	Guest         []byte `codec:"g"`
+	Save          []byte `codec:"i,omitempty"`
+	Changes       []byte `codec:"c"` // see history.AppendChange
+	Charge        int64  `codec:"q,omitempty"`
+	CheckNames    bool   `codec:"n,omitempty"`
+	CheckPaths    bool   `codec:"p,omitempty"`
+	PersonalNames bool   `codec:"o,omitempty"`
 }
 
 func toWireGuestCommit(c GuestCommitCmd) *wireGuestCommit {
 	return &wireGuestCommit{
 		Share: wire.PutFixed(c.Share), Guest: wire.PutFixed(c.Guest), Save: wire.PutFixed(c.Save),
 		Changes: encodeChanges(c.Changes), Charge: c.Charge, CheckNames: c.CheckNames, CheckPaths: c.CheckPaths,
+		PersonalNames: c.PersonalNames,
 	}
 }
 
 func fromWireGuestCommit(w *wireGuestCommit) (GuestCommitCmd, error) {
-	c := GuestCommitCmd{Charge: w.Charge, CheckNames: w.CheckNames, CheckPaths: w.CheckPaths}
+	c := GuestCommitCmd{Charge: w.Charge, CheckNames: w.CheckNames, CheckPaths: w.CheckPaths, PersonalNames: w.PersonalNames}
 	var errs [4]error
 	c.Share, errs[0] = wire.GetFixed[ShareID](w.Share)
 	c.Guest, errs[1] = wire.GetFixed[id.Node](w.Guest)

@@ -31,6 +31,7 @@ const (
 	keyName     = 'e' // parent name NUL ^revision -> state and entry, or nothing if vacated
 	keyRevision = 'r' // revision entry -> nothing
 	keyAlias    = 'A' // version -> entry, proposed location, actual location
+	keyMark     = 'W' // entry -> nothing; see MarkKey
 
 	prefixLen   = 1 + len(id.Folder{})
 	idLen       = len(entry.ID{})
@@ -71,7 +72,7 @@ type Tree struct {
 	head id.Revision
 	err  error
 
-	versions, names, revisions, aliases table
+	versions, names, revisions, aliases, marks table
 
 	// last is the result of At for lastQuery. Callers often ask about one entry several times.
 	lastQuery Position
@@ -82,7 +83,10 @@ type Tree struct {
 // Open returns the history of folder f. It does no I/O. The caller must close the Tree before db.
 func Open(db kv.Reader, f id.Folder, head id.Revision) *Tree {
 	open := func(kind byte) table { return table{buf: append(append(make([]byte, 0, 96), kind), f[:]...)} }
-	return &Tree{db: db, head: head, versions: open(keyVersion), names: open(keyName), revisions: open(keyRevision), aliases: open(keyAlias)}
+	return &Tree{
+		db: db, head: head,
+		versions: open(keyVersion), names: open(keyName), revisions: open(keyRevision), aliases: open(keyAlias), marks: open(keyMark),
+	}
 }
 
 // Err returns the first error.
@@ -99,7 +103,7 @@ func (t *Tree) corrupt(x *table) { t.Fail(fmt.Errorf("%w: history row %x", ErrCo
 
 // Close releases the Tree's iterators and returns Err. It may be called more than once.
 func (t *Tree) Close() error {
-	for _, x := range []*table{&t.versions, &t.names, &t.revisions, &t.aliases} {
+	for _, x := range []*table{&t.versions, &t.names, &t.revisions, &t.aliases, &t.marks} {
 		if x.it != nil {
 			t.Fail(x.it.Close())
 			x.it = nil

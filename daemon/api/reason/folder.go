@@ -151,10 +151,8 @@ var (
 		Singular: "1 path of the folder is not synced on this machine, because .lockstep/ignore matches it",
 	})
 	PathsWithheld = define1("paths_withheld", count, Message{
-		Text: "{count} symlinks, Git directories, " +
-			"hooks or database journals of the folder's owner are not installed on this machine",
-		Singular: "1 symlink, Git directory, " +
-			"hook or database journal of the folder's owner is not installed on this machine",
+		Text:     "{count} symlinks, Git directories, hooks, settings or database journals of other people are not installed on this machine",
+		Singular: "1 symlink, Git directory, hook, setting or database journal of another person is not installed on this machine",
 	})
 	FilesStranded = define3("files_stranded", folder, path, count, Message{
 		Text:     "{count} files on this machine do not sync, because they are in freed or excluded places such as {path}",

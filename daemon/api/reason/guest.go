@@ -52,11 +52,10 @@ var (
 		Text:     "the owner refused some saves; {count} versions that you have since replaced or deleted are kept in {path}",
 		Singular: "the owner refused some saves; 1 version that you have since replaced or deleted is kept in {path}",
 	})
-	LeftOutOfTree = define1("left_out_of_tree", count, Message{
-		Text: "{count} paths are left out, because symlinks, Git directories, " +
-			"hooks and database journals from the folder's owner could do harm here",
-		Singular: "1 path is left out, because symlinks, Git directories, " +
-			"hooks and database journals from the folder's owner could do harm here",
+	// paths: the first paths.
+	LeftOutOfTree = define2("left_out_of_tree", text("paths"), count, Message{
+		Text:     "{count} paths are left out, because " + couldDoHarm + ": {paths}",
+		Singular: "1 path is left out, because " + couldDoHarm + ": {paths}",
 	})
 	// paths: the first paths.
 	LeftToOwner = define2("left_to_owner", text("paths"), count, Message{
@@ -70,8 +69,7 @@ var (
 		Singular: "1 local change has not been sent (see `lockstep log {folder}`)",
 	})
 	NotRestorable = define1("not_restorable", path, Message{
-		Text: "{path} is withheld, because symlinks, Git directories, " +
-			"hooks and database journals from the folder's owner could do harm here",
+		Text:   "{path} is withheld, because " + couldDoHarm,
 		Advice: "`lockstep history cat` shows a file's content or a symlink's target",
 	})
 	SharesLeftOut = define1("shares_left_out", list("failures"), Message{
@@ -124,3 +122,6 @@ var (
 		Advice: "if you need it, run `lockstep folder rm {folder}`, and accept a new invitation with another --name",
 	})
 )
+
+// couldDoHarm says why a guest withholds some of the owner's files, and a member some of a person's.
+const couldDoHarm = "other people's symlinks, Git directories, hooks, settings and database journals could do harm here"

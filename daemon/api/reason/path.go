@@ -226,8 +226,11 @@ var (
 		Text: "the ignore file {path} cannot be used: {error}",
 	})
 	PathWithheld = define("path_withheld", Message{
-		Text: "it is not installed on this machine, because symlinks, Git directories, " +
-			"hooks and database journals from the folder's owner could do harm here",
+		Text: "it is not installed on this machine, because " + couldDoHarm,
+	})
+	NameWithheld = define("name_withheld", Message{
+		Text:   "it was not sent, because a person has stored something under this name that machines do not install",
+		Advice: "rename yours or theirs; to keep yours here only, add it to .lockstep/ignore, then pause and resume the folder",
 	})
 	IgnoredLocally = define("ignored_locally", Message{
 		Text: "a rule in .lockstep/ignore matches it, so this machine neither sends nor receives it",

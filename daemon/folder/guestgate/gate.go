@@ -64,6 +64,19 @@ func (g *Gate) ForSave(remote *history.Tree, f vfs.FS, queuedCost int64) reconci
 	return s.admit
 }
 
+// ForMember returns the filter for a member's plans. It keeps back the changes at the paths that w covers, which
+// would otherwise replace or join a person's files that this machine has never had.
+func ForMember(w reconcile.Withholding) reconcile.Gate {
+	return func(u reconcile.Update, from id.Path) reconcile.Reason {
+		leaves := u.Old.Exists() && w.Covers(from, u.Old.Kind)
+		arrives := u.New.Exists() && w.Covers(u.Path, u.New.Kind)
+		if leaves || arrives {
+			return reconcile.Withheld
+		}
+		return 0
+	}
+}
+
 // save is the state of a Gate while one save is planned.
 type save struct {
 	paths        meta.GuestPaths

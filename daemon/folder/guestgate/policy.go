@@ -2,6 +2,8 @@
 //
 // A Policy withholds the incoming entries that could make a program run or read something outside the folder.
 // A Gate keeps back the outgoing changes that the owner would refuse, so that they do not hold up the others.
+//
+// A member has no Policy, but withholds in the same way what a person has stored under a protected name.
 package guestgate
 
 import (
@@ -54,10 +56,10 @@ func (g *Policy) isUnsafeName(p id.Path, kind entry.Kind) bool {
 }
 
 // Withholding returns a policy that leaves out what a guest must not write to its disk from the tree t.
-// It leaves out nothing if g is nil. The result is not safe for concurrent use.
+// If g is nil, it leaves out what a member must not: the protected names that people have stored. The result is not safe for concurrent use.
 func (g *Policy) Withholding(t *history.Tree) reconcile.Withholding {
 	if g == nil {
-		return reconcile.Withholding{}
+		return withholdingOfMember(t)
 	}
 	w := reconcile.Withholding{Name: g.isUnsafeName}
 	if g.Trusted {
@@ -74,6 +76,13 @@ func (g *Policy) Withholding(t *history.Tree) reconcile.Withholding {
 		return answer
 	}
 	return w
+}
+
+func withholdingOfMember(t *history.Tree) reconcile.Withholding {
+	if !t.HasMarks() {
+		return reconcile.Withholding{}
+	}
+	return reconcile.Withholding{Name: func(p id.Path, _ entry.Kind) bool { return meta.IsWithheldAt(t, p) }}
 }
 
 // innermostDir returns p if it is a directory, and otherwise its parent.

@@ -444,7 +444,7 @@ func (p *localPlanner) collect(rm *removal, path id.Path, r Record) {
 func (p *localPlanner) collectInside(rm *removal, path id.Path, r Record) {
 	switch why := p.askGate(Update{Path: path, Old: r}); why {
 	case 0:
-	case Forbidden:
+	case Forbidden, Withheld:
 		if rm.returning == nil {
 			rm.returning = map[entry.ID]bool{}
 		}

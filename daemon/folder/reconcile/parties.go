@@ -5,15 +5,18 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Withholding selects the entries of the head that a guest never installs. Either function may be nil.
+// Withholding selects the entries of the head that a machine never installs. Either function may be nil.
 // Each must select all that is below a directory that it selects.
 type Withholding struct {
-	// Name judges by the path alone. What was installed under such a name before stays as it is, until the
+	// Name judges a path, whatever is on disk there. What was installed under such a name before stays as it is, until the
 	// head no longer has it there.
 	Name func(id.Path, entry.Kind) bool
 	// Place also depends on the rest of the head. What was installed there before is removed.
 	Place func(id.Path, entry.Kind) bool
 }
+
+// IsZero reports whether w can withhold nothing.
+func (w Withholding) IsZero() bool { return w.Name == nil && w.Place == nil }
 
 // Covers reports whether an entry is withheld.
 func (w Withholding) Covers(p id.Path, kind entry.Kind) bool {
@@ -27,8 +30,8 @@ func (w Withholding) coversName(p id.Path, kind entry.Kind) bool {
 	return w.Name != nil && w.Name(p, kind)
 }
 
-// Gate is asked about each change of one plan, parents first. It returns Forbidden, OverQuota or
-// OwnerRefused to keep the change out. from is the path of u.Old in the synced tree.
+// Gate is asked about each change of one plan, parents first. It returns Forbidden, Withheld, OverQuota
+// or OwnerRefused to keep the change out. from is the path of u.Old in the synced tree.
 type Gate func(u Update, from id.Path) Reason
 
 // Modes that a guest records for what it creates. They are the ones that the owner's feed gives it.

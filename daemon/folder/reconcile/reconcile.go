@@ -218,9 +218,10 @@ const (
 	SendOnly
 	Reserved  // see State.Reserved
 	Private   // see Policy.Private
-	Forbidden // these three come from a Gate
+	Forbidden // these four come from a Gate
 	OverQuota
 	OwnerRefused
+	Withheld
 )
 
 // KindOf returns the kind of entry for a stat, or 0 if it is absent or a special file.

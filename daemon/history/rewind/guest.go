@@ -37,7 +37,7 @@ func (s *Service) guestLimits(v *meta.View, f id.Folder, e *folder.Engine) *gues
 	}
 	g := &guestLimits{view: v, folder: f, head: v.In(f).Entries(), left: map[id.Path]bool{}}
 	if s.delegate != nil {
-		g.paths = s.delegate.share.Paths()
+		g.paths = s.delegate.paths
 		g.oneCommit = true
 		return g
 	}

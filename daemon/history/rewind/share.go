@@ -22,15 +22,16 @@ type CommitFunc func(context.Context, []entry.Change) (id.Revision, error)
 // delegate is the device or login for which a Service acts.
 type delegate struct {
 	share  meta.Share
+	paths  meta.GuestPaths
 	commit CommitFunc
 }
 
 // OnBehalfOf returns a Service whose Undo, Undelete and Rollback are saves of a share. They read only
-// committed history, never look at this machine's files, and leave alone what a guest cannot change. Each is one
+// committed history, never look at this machine's files, and leave alone what paths refuses. Each is one
 // commit, in which a concurrent edit becomes an ordinary conflict.
 //
 // The caller decides which revisions the share may name, and what it may learn of the result.
-func (s *Service) OnBehalfOf(share meta.Share, commit CommitFunc) *Service {
+func (s *Service) OnBehalfOf(share meta.Share, paths meta.GuestPaths, commit CommitFunc) *Service {
 	resolve := func(t api.Target) (meta.Folder, *folder.Engine, id.Path, error) {
 		f, _, p, err := s.resolveTarget(t)
 		if err != nil {
@@ -46,7 +47,7 @@ func (s *Service) OnBehalfOf(share meta.Share, commit CommitFunc) *Service {
 		views: s.views, resolver: s.resolver, resolveTarget: resolve, quorum: s.quorum, checker: s.checker,
 		authors:        s.authors,
 		hasCheckpoints: func() bool { return false },
-		delegate:       &delegate{share: share, commit: commit},
+		delegate:       &delegate{share: share, paths: paths, commit: commit},
 	}
 }
 

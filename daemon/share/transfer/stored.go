@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -54,6 +55,9 @@ func (r *Receiver) Begin(ctx context.Context, share meta.Share) (*StoredSave, er
 	return save, nil
 }
 
+// Level returns the level at which saves are proposed.
+func (r *Receiver) Level() level.Level { return r.opts.Proposer.Level() }
+
 // CleanUp collects garbage if the share's failed saves have left too much content in the store, and otherwise returns
 // quickly. The caller must not hold a lease on the store, because garbage collection waits for all leases.
 func (s *StoredSave) CleanUp(ctx context.Context) error {
@@ -80,6 +84,7 @@ func (s *StoredSave) CleanUp(ctx context.Context) error {
 func (s *StoredSave) Propose(ctx context.Context, changes []entry.Change, charge int64) (wait func(context.Context) error, err error) {
 	r := s.receiver
 	cmd := command.GuestCommitCmd{Share: s.share.ID, Guest: s.share.Guest, Changes: changes, Charge: charge}
+	cmd.PersonalNames = s.share.Kind == command.SharePerson && r.Level() >= level.PersonalNames
 	rand.Read(cmd.Save[:])                         // never fails: crypto/rand aborts the process instead
 	if _, err := command.Encode(cmd); err != nil { // The command is too large for the log.
 		return nil, refuse(protocol.Invalid)

@@ -166,7 +166,7 @@ func (m *memory) findRoot(s *sight) (ok bool) {
 
 func checkPath(p id.Path) error {
 	if p != "" && p.Check() != nil {
-		return pathError(reason.DriveInvalidPath, p)
+		return invalidPath(p)
 	}
 	return nil
 }

@@ -136,8 +136,8 @@ func (a *Access) checkAddedName(name string, kind entry.Kind) error {
 		return pathError(reason.DriveInvalidPath, id.Path(name))
 	}
 	// The name is judged before it gets a number. With one it would pass, and show that the file exists.
-	if !a.share.Paths().MayChange(id.Path(name), kind) {
-		return errProtected
+	if refusal := a.share.Paths().Check(id.Path(name), kind); refusal.Refuses() {
+		return protectedError(refusalText(refusal))
 	}
 	return nil
 }

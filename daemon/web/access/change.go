@@ -69,7 +69,7 @@ func (s *sight) checkChange(c api.DriveChange) error {
 	case !s.share.Write:
 		return pathError(reason.DriveReadOnly, p)
 	case p.Check() != nil:
-		return pathError(reason.DriveInvalidPath, p)
+		return invalidPath(p)
 	case c.Action == api.DriveMakeSymlink:
 		return errSymlink
 	}
@@ -143,6 +143,7 @@ func (a *Access) commit(ctx context.Context, c api.DriveChange, data io.Reader) 
 	to := &committer{access: a, base: c.Base}
 	err = a.look(func(s *sight) error {
 		to.share = s.share
+		to.paths = s.paths()
 		to.root = s.tree.Path(s.root.ID)
 		to.room = s.roomFor(id.Path(c.Path))
 		return nil
@@ -178,7 +179,7 @@ func (a *Access) commit(ctx context.Context, c api.DriveChange, data io.Reader) 
 	if moved := a.look(to.checkInPlace); moved != nil { // err may be about whatever has taken the root's path.
 		return api.DriveEntry{}, moved
 	}
-	return api.DriveEntry{}, fromRefusal(err)
+	return api.DriveEntry{}, nameIgnored(fromRefusal(err))
 }
 
 // upload is the data of a save. It fails once the share may no longer write, or has no room for it.
@@ -261,6 +262,7 @@ func (u *upload) Read(p []byte) (int, error) {
 type committer struct {
 	access   *Access
 	share    meta.Share // as at the start
+	paths    meta.GuestPaths
 	save     *transfer.StoredSave
 	body     *upload
 	proposed int // the number of changes
@@ -312,6 +314,9 @@ func (c *committer) checkInPlace(s *sight) error {
 // Room implements drive.Committer.
 func (c *committer) Room() int64 { return c.room }
 
+// Withholds implements drive.Committer.
+func (c *committer) Withholds(p id.Path, kind entry.Kind) bool { return c.paths.Withholds(p, kind) }
+
 // roomFor returns the size in bytes of the largest file that the share may save at p, or -1 if there is no limit.
 func (s *sight) roomFor(p id.Path) int64 {
 	room, isLimited, err := s.view.Shares().RoomInFolder(s.share)
@@ -336,23 +341,8 @@ func (c *committer) Allow(v *meta.View, changes []entry.Change) error {
 		if err := c.checkInPlace(s); err != nil {
 			return err
 		}
-		if err := s.checkPlan(changes); err != nil {
-			return err
-		}
-		return s.checkMoves(changes)
+		return s.checkPlan(changes)
 	})
-}
-
-// checkMoves refuses to move a directory that GuestPaths.MayMove refuses. The state machine would refuse that too,
-// but without saying why.
-func (s *sight) checkMoves(changes []entry.Change) error {
-	for _, c := range changes {
-		movesDir := c.Old.Kind == entry.Dir && c.New.Exists() && c.Old.Location != c.New.Location
-		if movesDir && !s.share.Paths().MayMove(s.tree, c.ID, s.tree.Path(c.New.Parent).Join(c.New.Name)) {
-			return errImmovable
-		}
-	}
-	return nil
 }
 
 // checkPlan refuses a commit that is beyond the share's rights or quota.
@@ -368,10 +358,10 @@ func (s *sight) checkPlan(changes []entry.Change) error {
 			return err
 		}
 	}
-	return nil
+	return s.checkPaths(changes)
 }
 
-// checkPlanned refuses a change that the share may not make, as far as that can be told without applying it.
+// checkPlanned refuses a change that is beyond the share's reach, as far as that can be told without applying it.
 func (s *sight) checkPlanned(change entry.Change) error {
 	if entry.OnlyDirTime(change.Old, change.New) {
 		return nil
@@ -390,18 +380,8 @@ func (s *sight) checkPlanned(change entry.Change) error {
 		if !s.share.Contains(value.Parent, s.tree.Head) {
 			return errForbidden
 		}
-		p := s.tree.Path(value.Parent).Join(value.Name)
-		if len(p) > meta.MaxGuestPath {
-			return errTooLong
-		}
-		if !s.share.Paths().MayChangeIn(s.tree, p, value.Kind) {
-			return errProtected
-		}
 	}
 	arrives := change.New.Exists() && change.New.Location != change.Old.Location
-	if arrives && meta.MakesSidecar(s.tree, change.New.Location, change.New.Kind) {
-		return errProtected
-	}
 	if arrives && s.isReserved(change.New.Location) {
 		return errMountName
 	}

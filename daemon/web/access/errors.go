@@ -41,20 +41,14 @@ var (
 	ErrUnavailable error = &publicError{http.StatusServiceUnavailable, "The server cannot do this at the moment. Try again later."}
 )
 
-// errAppMustWait is the answer to an app while Options.ServesApps is false.
+// errAppMustWait is the answer to an app while this machine may show an older state than the app has seen.
 var errAppMustWait = &publicError{
 	http.StatusServiceUnavailable, "The server is checking that it has your newest files. Syncing continues afterwards.",
 }
 
 // Failures for a share that lacks the right to do something.
 var (
-	errForbidden = forbidden("You may not make this change.")
-	errProtected = forbidden("Ignore files, Git folders and symbolic links cannot be changed from here. " +
-		"Nor can files named like part of a database (ending in -wal, -shm or -journal) or, unless the owner " +
-		"allows it, hooks and settings that run code (such as .vscode). " +
-		"That can also keep the folder around them from being moved, copied or deleted.")
-	errImmovable = forbidden("This folder cannot be moved there. Either a path in it would become too long, or it " +
-		"contains something that cannot be changed from here, such as a Git repository, an ignore file or a hook.")
+	errForbidden   = forbidden("You may not make this change.")
 	errSymlink     = forbidden("Symbolic links cannot be created or replaced from here.")
 	errNoDownload  = forbidden("This login can only upload, so it cannot download files.")
 	errOnlyAdds    = forbidden("This login can only upload, so it cannot delete or copy files.")
@@ -141,10 +135,13 @@ var sessionErrors = map[reason.Code]*publicError{
 	},
 }
 
-// forClient returns an error that keeps nothing of err but its fixed text, and its code if that is a known one.
+// forClient returns an error that keeps nothing of err but its public text, and its code if that is a known one.
 func forClient(err error) error {
 	shown := public(err)
 	e := api.Errorf(api.CodeFailed, "%w", shown)
+	if IsProtected(err) {
+		e = api.Errorf(api.CodeFailed, "%w", nameRefusal{shown})
+	}
 	if errors.Is(shown, ErrUnavailable) {
 		e.Code = api.CodeNoQuorum
 	}
@@ -173,13 +170,10 @@ func (a *Access) explainFull(err error) error {
 	return err
 }
 
-// IsProtected reports whether err means that the share may not use a name.
-func IsProtected(err error) bool { return errors.Is(err, errProtected) }
-
 // HTTPStatus returns the status for an error of this package. It is 500 for one that should be logged.
 func HTTPStatus(err error) int { return public(err).status }
 
-// PublicText returns fixed sentences for an error of this package, which say nothing about paths or machines.
+// PublicText returns sentences for an error of this package. They name no machine, and no path that the client may not know.
 func PublicText(err error) string { return public(err).text }
 
 func public(err error) *publicError {

@@ -86,8 +86,11 @@ func (n *Namespace) renameMount(ctx context.Context, mount meta.Share, to id.Pat
 		return errMountFixed
 	case !spelling.IsDirectory(name), len(name) > meta.MaxLabel:
 		return pathError(reason.DriveInvalidPath, to)
-	case !n.root.share.Paths().MayChange(to, entry.Dir):
-		return errProtected
+	case to.Check() != nil:
+		return invalidPath(to)
+	}
+	if refusal := n.root.share.Paths().Check(to, entry.Dir); refusal.Refuses() {
+		return protectedError(refusalText(refusal))
 	}
 	// Count the attempt before reading the whole top of the folder.
 	if !n.root.memory.mountRenames.Allow() {

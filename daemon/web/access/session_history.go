@@ -183,7 +183,8 @@ func rewindAs[Result any](ctx context.Context, a *Access, fn func(*rewind.Servic
 	if err := a.newGuard().check(); err != nil {
 		return none, err
 	}
-	result, err := fn(a.shares.opts.Rewind.OnBehalfOf(a.share, a.restore))
+	paths := a.share.PathsAt(a.shares.opts.Receiver.Level())
+	result, err := fn(a.shares.opts.Rewind.OnBehalfOf(a.share, paths, a.restore))
 	return result, a.explainFull(err)
 }
 

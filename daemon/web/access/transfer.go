@@ -8,6 +8,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
+	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
@@ -117,21 +119,39 @@ func (t *transferPlan) checkDestination(s *sight, isExclusive bool) (replaced ap
 	if isExclusive && replaced.Kind != "" {
 		return replaced, pathError(reason.DriveExists, t.to.path)
 	}
+	if err := t.checkCopies(s); err != nil {
+		return replaced, err
+	}
 	var size int64
 	for _, item := range t.copies {
-		kind := entry.File
-		if item.entry.Kind == api.DriveDirectory {
-			kind = entry.Dir
-		}
-		if !s.share.Paths().MayChange(item.path, kind) {
-			return replaced, errProtected
-		}
 		size += item.entry.Size
 	}
 	if room := s.roomFor(t.to.path); room >= 0 && size > room {
 		return replaced, errFolderFull
 	}
 	return replaced, nil
+}
+
+// checkCopies refuses the paths that the destination would. A refusal halfway would leave a directory in two places.
+func (t *transferPlan) checkCopies(s *sight) error {
+	isFile := make(map[id.Path]bool) // A name comes before those that begin with it.
+	for _, item := range t.copies {
+		if item.path.Check() != nil {
+			return invalidPath(item.path)
+		}
+		kind := entry.File
+		if item.entry.Kind == api.DriveDirectory {
+			kind = entry.Dir
+		}
+		isFile[item.path] = kind == entry.File
+		if err := s.explain(s.paths().CheckIn(s.tree, item.path, kind)); err != nil {
+			return err
+		}
+		if !s.share.IsPerson() && isFile[sqlite.DatabaseOf(item.path)] {
+			return s.explain(meta.PathRefusal{Rule: meta.RuleSidecarPair, Path: item.path})
+		}
+	}
+	return nil
 }
 
 // copyAll returns once all copies are committed, with their content on disk.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
 	"github.com/lockstep-sync/lockstep/internal/archive"
-	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
@@ -105,13 +104,7 @@ func uploadName(given string) string {
 		name += "_"
 	}
 	// A visitor cannot be expected to know that "travel-journal" looks like part of a database.
-	// Some names are refused for their end, and others for their start.
-	for _, variant := range []string{name, name + "_", "_" + name} {
-		if (meta.GuestPaths{}).MayChange(id.Path(variant), entry.File) {
-			return variant
-		}
-	}
-	return "_" + name + "_"
+	return meta.HarmlessName(name, entry.File)
 }
 
 // wholeFile reports an early end with an error that no reader can take for a short last block.

@@ -36,6 +36,7 @@ var parkedCauses = map[reconcile.Reason]*reason.Reason{
 	reconcile.DeletedLocally: reason.DeletedLocally(),
 	reconcile.Private:        reason.PrivateEdit(),
 	reconcile.Forbidden:      reason.GuestMayNotChange(),
+	reconcile.Withheld:       reason.NameWithheld(),
 	reconcile.OverQuota:      reason.ExceedsQuota(),
 	reconcile.OwnerRefused:   reason.OwnerRefused(),
 }

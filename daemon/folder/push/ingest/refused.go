@@ -13,7 +13,7 @@ import (
 func IsRefusal(cause *reason.Reason) bool {
 	return cause.Is(reason.GuestMayNotChange) || cause.Is(reason.ExceedsQuota) ||
 		cause.Is(reason.OwnerRefused) || cause.Is(reason.PrivateEdit) ||
-		cause.Is(reason.HookNotAllowed) || cause.Is(reason.NamedLikeSidecar)
+		cause.Is(reason.HookNotAllowed) || cause.Is(reason.NamedLikeSidecar) || cause.Is(reason.NameWithheld)
 }
 
 var (

@@ -276,8 +276,9 @@ func (a *Adopter) lacksRuleFile(dir *item) bool {
 	a.mu.Lock()
 	e, exists := a.remote.Child(entry.Location{Parent: dir.row.ID, Name: ignore.Name})
 	head := a.remote.Head(e)
+	isWithheld := exists && meta.IsWithheld(a.remote, head)
 	a.mu.Unlock()
-	if !exists {
+	if !exists || isWithheld {
 		return false
 	}
 	file, err := a.fs.Open(dir.path.Join(ignore.Name))

@@ -76,7 +76,20 @@ func Plan(ours, theirs *meta.FolderView) (files []File, _ error) {
 		older := id.Path(fmt.Sprintf("Older versions/%d/%s", c.Revision, string(p)))
 		files = append(files, File{Path: older, Content: c.Content})
 	}
-	return files, nil
+	entries := theirs.Entries()
+	if entries.HasMarks() { // Machines must not get a person's protected names, but this may be the only copy.
+		for i := range files {
+			files[i].Path = harmlessPath(files[i].Path, entry.File)
+		}
+	}
+	return files, entries.Err()
+}
+
+func harmlessPath(p id.Path, kind entry.Kind) id.Path {
+	if p == "" {
+		return ""
+	}
+	return harmlessPath(p.Dir(), entry.Dir).Join(meta.HarmlessName(p.Base(), kind))
 }
 
 func dropPurged(ours *meta.FolderView, contents map[id.Digest]meta.Content) error {

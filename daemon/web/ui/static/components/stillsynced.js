@@ -64,7 +64,7 @@ export function IgnoredHere({ status, name }) {
 }
 
 /**
- * Withheld lists what a guest does not install from a shared folder.
+ * Withheld lists the files of other people that this machine does not install.
  * @param {{status: Status, name: string}} props
  */
 export function Withheld({ status, name }) {
@@ -74,7 +74,7 @@ export function Withheld({ status, name }) {
   const more = folder.withheld - paths.length;
   return html`<details class="muted">
     <summary>${count(folder.withheld, "path")} not installed here</summary>
-    <p>The owner's symlinks, Git directories, hooks and database journals could do harm on this machine.</p>
+    <p>Other people's symlinks, Git directories, hooks, settings and database journals could do harm here.</p>
     <ul class="changes scroll" tabindex="0" aria-label="Paths that are not installed">
       ${paths.map((path) => html`<li><span>${display(path)}</span></li>`)}
       ${more > 0 && html`<li>and ${number(more)} more</li>`}
