@@ -183,6 +183,7 @@ func checkEchoes(t *testing.T, canWrite bool) {
 		before := pc.poll()
 		pc.do(201, "MKCOL", "docs/trip", "")
 		pc.do(207, "PROPFIND", "docs/trip", askFor("<oc:permissions/>"), "Depth: 0")
+		pc.do(404, "PROPFIND", "docs/trip", askFor("<d:getetag/>"), "Depth: 0") // This is how it recognizes a rename.
 		pc.do(201, "PUT", "docs/trip/rome", "first")
 		pc.do(201, "PUT", "docs/plan%20(conflicted%20copy%20Samira%202027-01-10%20101500).txt", "first")
 		if mustLookAgain := pc.poll() != before; mustLookAgain != (sync == 0) {
@@ -239,6 +240,9 @@ func TestDesktopsConflictedCopyIsOneConflict(t *testing.T) {
 	if got := pc.do(200, "GET", "docs/"+strings.ReplaceAll(conflicts[0].CopyPath, " ", "%20"), "").body; got != "the final text" {
 		t.Errorf("the copy has %q", got)
 	}
+	pc.do(201, "PUT", "docs/x%20(conflict%20sam.pc%20r4)", "one")
+	pc.do(201, "PUT", "docs/x%20(conflict%20sam"+mark+".pc%20r4)", "two")
+	pc.do(404, "GET", "docs/x%20(conflict%20sam"+mark+".pc%20r4)", "")
 	pc.do(201, "PUT", "docs/orphan"+mark, "alone")
 	pc.do(200, "GET", "docs/orphan"+mark, "")
 }

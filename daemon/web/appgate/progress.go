@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	// retryTime is a little more than the longest that the desktop client waits before it tries a failed file again.
-	retryTime = 25 * time.Hour
+	// The desktop client does not try a failed file again for 25 seconds, and for five times as long after each further
+	// failure, up to a day. These values are a little longer.
+	firstRetry, retryFactor, lastRetry = time.Minute, 5, 25 * time.Hour
 	// maxOwed limits progress.Owed. Further paths share the key anyPath, which only time removes.
 	maxOwed = 256
 	anyPath = ""
@@ -48,13 +49,23 @@ type progress struct {
 	// looks at them again. A counter would keep a client that repeats its echoes syncing for ever.
 	Echoes uint64 `json:"echoes,omitempty"`
 
-	// Owed says when the server has failed to save or list a path during a recovery, by the path's hash. Newer clients
-	// end their recovery all the same, and would then delete that path.
-	Owed map[string]time.Time `json:"owed,omitempty"`
+	// Owed has the paths, by their hash, that the server has failed to save or list during a recovery. Newer clients end
+	// their recovery all the same, and would then delete those paths.
+	Owed map[string]failure `json:"owed,omitempty"`
 }
 
-// needsRenewal reports whether the next sync must have a new fingerprint.
-func (p *progress) needsRenewal() bool { return len(p.Owed) > 0 }
+// failure says when a path has last failed, and how long the client may then wait before it tries again.
+type failure struct {
+	At   time.Time     `json:"at"`
+	Wait time.Duration `json:"wait"`
+}
+
+// isOwing reports whether the next sync must have a new fingerprint. It forgets the paths that the latest sync has not tried
+// although they were due, because their user has deleted or renamed them.
+func (p *progress) isOwing() bool {
+	maps.DeleteFunc(p.Owed, func(_ string, f failure) bool { return p.Began.Sub(f.At) > f.Wait })
+	return len(p.Owed) > 0
+}
 
 // begin ends the latest sync, and starts the next.
 func (p *progress) begin(now time.Time, fingerprint, epoch string) {
@@ -65,13 +76,11 @@ func (p *progress) begin(now time.Time, fingerprint, epoch string) {
 		p.HasStrays = false
 	}
 	// A sync that is interrupted leaves the client in its recovery, however long it then sleeps.
-	p.IsRecovering = p.Began.Sub(p.Renewed) < retryTime
+	p.IsRecovering = p.Began.Sub(p.Renewed) < lastRetry
 	if fingerprint != p.Fingerprint {
 		p.Renewed = now
 		p.IsRecovering = true
 	}
-	// The client tries such a path in this sync, unless its user has deleted it.
-	maps.DeleteFunc(p.Owed, func(_ string, failed time.Time) bool { return now.Sub(failed) > retryTime })
 	p.IsThorough = epoch != p.Epoch
 	p.HasEchoed = false
 	p.Began = now
@@ -98,7 +107,7 @@ func (p *progress) noteFailure(now time.Time, path string) {
 		path = anyPath
 	}
 	if p.Owed == nil {
-		p.Owed = map[string]time.Time{}
+		p.Owed = map[string]failure{}
 	}
-	p.Owed[path] = now
+	p.Owed[path] = failure{At: now, Wait: min(max(retryFactor*p.Owed[path].Wait, firstRetry), lastRetry)}
 }

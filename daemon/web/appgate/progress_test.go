@@ -73,19 +73,27 @@ func TestAFailureRenewsOnlyDuringARecovery(t *testing.T) {
 	s.now = s.now.Add(30 * 24 * time.Hour) // The lid was closed during that sync.
 	s.sync("second", "second", 1)
 	s.noteFailure(s.now, "film")
-	s.now = s.now.Add(2 * retryTime)
-	if !s.needsRenewal() {
+	s.now = s.now.Add(time.Hour)
+	if !s.isOwing() {
 		t.Error("the client gets no chance to try again")
 	}
 	s.sync("third", "third", 1)
-	if s.needsRenewal() {
+	s.noteFailure(s.now, "film")
+	s.sync("third", "third", 1)
+	s.sync("third", "third", 1)
+	if !s.isOwing() {
+		t.Error("the client is not given longer after a second failure")
+	}
+	s.now = s.now.Add(time.Hour)
+	s.sync("third", "third", 1)
+	if s.isOwing() {
 		t.Error("a file that the client no longer sends is still awaited")
 	}
-	s.now = s.now.Add(2 * retryTime)
+	s.now = s.now.Add(2 * lastRetry)
 	s.sync("third", "third", 1)
 	s.sync("third", "third", 1)
 	s.noteFailure(s.now, "film")
-	if s.needsRenewal() {
+	if s.isOwing() {
 		t.Error("an ordinary failure renews the fingerprint")
 	}
 }

@@ -142,7 +142,7 @@ func (t *Visit) Epoch() string { return t.epoch }
 func (t *Visit) BeginSync(root id.Path) error {
 	return t.locked(func(v *meta.View) error {
 		p := t.record.enter(digest(string(root)))
-		if p.needsRenewal() {
+		if p.isOwing() {
 			t.record.renew()
 		}
 		if err := t.refresh(v); err != nil {

@@ -186,8 +186,9 @@ func (c *call) standInID() string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// conflictedCopy matches a name that the desktop client gives to its own version of a file.
-var conflictedCopy = regexp.MustCompile(`^(.+) \(conflicted copy [^()]*\)([^()]*)$`)
+// conflictedCopy matches a name that the desktop client gives to its own version of a file. The mark precedes the last
+// dot, even if that is inside the mark of one of Lockstep's own conflicts.
+var conflictedCopy = regexp.MustCompile(`^(.+) \(conflicted copy [^()]*\)(.*)$`)
 
 // originalOf returns the file of which p is a conflicted copy, or else p.
 func originalOf(p id.Path) id.Path {

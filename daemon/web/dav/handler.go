@@ -94,6 +94,7 @@ func (r *refusal) Error() string { return r.text }
 
 var (
 	errBadPath      = &refusal{http.StatusBadRequest, "This is not a valid path."}
+	errReserved     = &refusal{http.StatusBadRequest, "The name " + id.ReservedName + " is reserved for Lockstep at the top of a folder."}
 	errBadHeader    = &refusal{http.StatusBadRequest, "The request has an invalid header."}
 	errBadBody      = &refusal{http.StatusBadRequest, "The request's body is incomplete, invalid or too long."}
 	errPartialPut   = &refusal{http.StatusBadRequest, "A part of a file cannot be saved. Send the whole file."}
@@ -321,6 +322,9 @@ func parsePath(escaped string) (root string, _ id.Path, _ error) {
 	plain, err := url.PathUnescape(strings.Join(names, "/"))
 	if err != nil {
 		return "", "", errBadPath
+	}
+	if id.Path(plain).First() == id.ReservedName {
+		return "", "", errReserved
 	}
 	path, err := id.ParsePath(plain)
 	if err != nil {
