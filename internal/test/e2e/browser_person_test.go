@@ -324,6 +324,15 @@ func TestBrowserConnectsAnApp(t *testing.T) {
 	phone.until("the QR code", `() => document.querySelector("img.qr")?.naturalWidth > 0`)
 	phone.see("not been tested on a phone")
 	phone.inspect("connect-android")
+	phone.click("Close")
+	phone.click("Connect an app")
+	phone.fill("What do you want to connect?", "iphone")
+	phone.fill("Name", "iPhone")
+	phone.click("Next")
+	phone.until("the QR code", `() => document.querySelector("img.qr")?.naturalWidth > 0`)
+	phone.see("App Store")
+	phone.see(sam.Pairing.ServedBy.URL)
+	phone.inspect("connect-iphone")
 
 	const begin = `async () => (await fetch("index.php/login/v2", {method: "POST"})).text()`
 	flow := decode[struct {

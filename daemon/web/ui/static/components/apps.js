@@ -17,7 +17,7 @@ const systems = {
 const benefits = {
   computer: "The files appear in the file manager, stay in sync, and can be left online until they are opened.",
   android: "The app can upload new photos by itself, and keep files for use offline.",
-  iphone: "An app that uses WebDAV can upload new photos.",
+  iphone: "The app can upload new photos by itself, including Live Photos.",
   webdav: "File managers and backup programs sign in with an address, a user name and a password.",
 };
 
@@ -45,17 +45,14 @@ export function ComputerSteps({ address, children }) {
  */
 export function AppLogin({ pairing, system }) {
   if (system === "android") return html`<${AndroidSteps} link=${pairing.app_link} />`;
+  if (system === "iphone") return html`<${IPhoneSteps} link=${pairing.app_link} address=${pairing.served_by?.url} />`;
   const lines = { "WebDAV address": pairing.url, User: pairing.user, Password: pairing.password };
   /** @param {[string, string | undefined]} entry */
   const line = ([label, text]) =>
     html`<div class="field" role="group" aria-label=${label}>
       <strong>${label}</strong><${Command} text=${text} />
     </div>`;
-  const forIPhone = html`<p>
-    Install an app that uploads photos over WebDAV, such as PhotoSync, and add a server of the type WebDAV. We have not
-    tested one. Nextcloud’s app for iPhones is not supported.
-  </p>`;
-  return html`${system === "iphone" && forIPhone} ${Object.entries(lines).map(line)}
+  return html`${Object.entries(lines).map(line)}
     <p class="muted">Enter these in the app now, because the password cannot be shown again.</p>`;
 }
 
@@ -70,6 +67,24 @@ function AndroidSteps({ link = "" }) {
         <${QRCode} text=${link} alt="QR code that signs the app in" />
       </li>
       <li>In the app’s menu, turn on <strong>Auto upload</strong> for the camera.</li>
+    </ol>
+    <p class="muted">
+      The code is a password, and cannot be shown again. These steps have not been tested on a phone.
+    </p>`;
+}
+
+/** @param {{link?: string, address?: string}} props */
+function IPhoneSteps({ link = "", address }) {
+  return html`<ol class="steps">
+      <li>Install the free app <strong>Nextcloud</strong>, from the App Store.</li>
+      <li>
+        <p>Tap <strong>Log in</strong> and the QR symbol in the app, and scan this code.</p>
+        <${QRCode} text=${link} alt="QR code that signs the app in" />
+        <p>If you are on that phone now, enter this address in the app instead, and choose Connect when it asks.</p>
+        <${Command} text=${address} />
+        <p>If it first asks for a pairing code, close this dialog and choose Add a device.</p>
+      </li>
+      <li>In the app’s settings, turn on <strong>Auto upload</strong>. Its Media tab stays empty, so look in Files.</li>
     </ol>
     <p class="muted">
       The code is a password, and cannot be shown again. These steps have not been tested on a phone.
