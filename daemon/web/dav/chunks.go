@@ -132,7 +132,11 @@ func (c uploadCall) finishUpload(upload resumable.Chunked) error {
 	if err != nil {
 		return err
 	}
+	chunks, _ := upload.List() // Finish reports the same failure.
 	err = upload.Finish(func(ctx context.Context, data *resumable.Data, size int64) error {
+		if mayLackLastByte(c.r, chunks, size) {
+			return errLengthUnknown
+		}
 		put := *c.call
 		put.r = c.r.Clone(ctx)
 		put.r.Method = http.MethodPut

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/web/resumable"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 )
@@ -32,6 +34,20 @@ func IsTestForFile(r *http.Request) bool {
 	// Other clients may send their password only once they are asked for it.
 	needsNoChallenge := isAndroid(r) || r.Header.Get("Authorization") != ""
 	return isBelowRoot && needsNoChallenge
+}
+
+// androidChunkBytes is the size of the chunks of Android's app. On Wi-Fi they are four times as large.
+const androidChunkBytes = 10_240_000
+
+var errLengthUnknown = &refusal{
+	http.StatusBadRequest, "The app may have left out the last byte of this file, so it was not saved. Upload it in the browser.",
+}
+
+// mayLackLastByte reports whether chunks that add up to size bytes could be a file that is one byte longer. Android's app
+// leaves out a last chunk of one byte, and not all of its versions say how long the file is.
+func mayLackLastByte(r *http.Request, chunks []resumable.Chunk, size int64) bool {
+	hasLength := func(chunk resumable.Chunk) bool { return chunk.FileSize != nil }
+	return isAndroid(r) && size%androidChunkBytes == 0 && !slices.ContainsFunc(chunks, hasLength)
 }
 
 // idOf returns the value of oc:id and OC-FileId. The iOS app reads a new file's number from it, which it needs for

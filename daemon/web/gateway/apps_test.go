@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -53,6 +54,13 @@ func TestDamagedUploadIsNotSaved(t *testing.T) {
 	m.restart()
 	phone.ask(400, "MOVE", whole, "", destination, "Overwrite: T")
 	phone.ask(404, "HEAD", filesRoot+"film", "")
+
+	// Without any length, only a file that ends with a full chunk can be short.
+	for size, status := range map[int]int{10_240_000: 400, 2: 201} {
+		whole, destination = phone.sendChunks("film", size)
+		phone.ask(201, "PUT", path.Dir(whole)+"/000001", strings.Repeat("x", size), destination)
+		phone.ask(status, "MOVE", whole, "", destination, "Overwrite: T")
+	}
 }
 
 func TestFilesFromElsewhereGetChecksums(t *testing.T) {
