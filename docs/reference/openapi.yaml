@@ -1325,6 +1325,9 @@ components:
           format: date-time
           type: string
           x-omitempty: true
+        paused_after_restore:
+          type: boolean
+          x-omitempty: true
         person:
           type: string
           x-omitempty: true
@@ -4091,6 +4094,9 @@ components:
         password:
           type: string
           x-omitempty: true
+        paused_after_restore:
+          type: boolean
+          x-omitempty: true
         person:
           type: string
           x-omitempty: true
@@ -5195,6 +5201,9 @@ components:
         pair_by:
           format: date-time
           type: string
+          x-omitempty: true
+        paused_after_restore:
+          type: boolean
           x-omitempty: true
         person:
           type: string
