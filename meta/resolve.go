@@ -97,6 +97,7 @@ func (r *resolution) replace(value entry.Entry) error {
 	switch {
 	case value.Kind == r.current.Kind && value.Kind != entry.Dir:
 		survivor = r.current.ID
+		r.c.passMark(r.other.ID, survivor)
 		removed = []history.Record{r.other}
 	case value.Kind == r.other.Kind:
 		survivor = r.other.ID

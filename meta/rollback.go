@@ -84,14 +84,26 @@ func (r *rollback) value(then history.Record) entry.Entry {
 		return then.Entry
 	}
 	samePath := r.paths.Live(r.paths.Locate(then.ID, r.target).Path, r.c.head)
+	if IsWithheldAt(r.c.base, samePath.Path) && !r.wasWithheld(samePath.Path) {
+		samePath = history.Item{} // A person's content must not fill a machine's file.
+	}
 	for _, now := range []entry.Version{samePath.Version, r.paths.Head(then.ID)} {
 		if now.IsLive() && now.Kind == entry.File {
 			now.Location = then.Location
-			r.c.passMark(now.ID, then.ID)
 			return now.Entry
 		}
 	}
 	return entry.Entry{}
+}
+
+// wasWithheld is like IsWithheldAt for a file at the target.
+func (r *rollback) wasWithheld(p id.Path) bool {
+	for at := range descend(p, entry.File) {
+		if IsWithheld(r.c.base, r.paths.Live(at, r.target).Version) {
+			return true
+		}
+	}
+	return false
 }
 
 // changeMemory is roughly the number of bytes that it takes to apply one change.
@@ -228,10 +240,13 @@ func (r *rollback) ensureDir(p id.Path) (entry.ID, error) {
 		return parent, err
 	}
 	i, ok := r.paths.Child(entry.Location{Parent: parent, Name: p.Base()})
+	then := r.paths.Live(p, r.target).Version
 	if !ok {
-		i = r.restore(r.paths.Live(p, r.target).Version, parent)
-	} else if kind := r.paths.Head(i).Kind; kind != entry.Dir {
-		return i, refusef("%q is now a %s; roll back %q instead", string(p), kind, string(p))
+		i = r.restore(then, parent)
+	} else if now := r.paths.Head(i); now.Kind != entry.Dir {
+		return i, refusef("%q is now a %s; roll back %q instead", string(p), now.Kind, string(p))
+	} else if !MayStandIn(r.c.base, now, then) {
+		return i, refusef("%q was a person's and is now a machine's; rename it and try again", string(p))
 	}
 	r.dirs[p] = i
 	return i, nil

@@ -13,6 +13,9 @@ import (
 //
 // The mark belongs to the entry, and not to the folder. Otherwise the repositories that machines sync in an own folder
 // would stop syncing, and a person's hooks would be installed once the folder is given to someone else.
+//
+// What a withheld directory contains has no mark of its own. So nothing that a machine does may take content out of a
+// withheld entry and into an installed one: either the receiver gets the mark, or the content stays where it is.
 
 // IsWithheld reports whether machines keep v, and all that it contains, off their disks.
 func IsWithheld(t *history.Tree, v entry.Version) bool {
@@ -34,6 +37,33 @@ func IsWithheldAt(t *history.Tree, p id.Path) bool {
 			return true
 		}
 		dir = child
+	}
+	return false
+}
+
+// MayStandIn reports whether the entry standIn can take what original had under the same name. A machine's .git
+// cannot stand in for a person's, because the person's hooks would be installed in it.
+func MayStandIn(t *history.Tree, standIn, original entry.Version) bool {
+	return !IsWithheld(t, original) || IsWithheld(t, standIn)
+}
+
+// IsDisplaced reports whether what was at p in revision r cannot come back, because a directory above it has been
+// replaced with one that fails MayStandIn.
+func IsDisplaced(t *history.Tree, p id.Path, r id.Revision) bool {
+	if p.Dir() == "" || !HasProtectedName(p.Dir(), entry.Dir) {
+		return false
+	}
+	then, now := entry.Root, entry.Root
+	for name := range strings.SplitSeq(string(p.Dir()), "/") {
+		var existed, exists bool
+		then, existed = t.ChildAt(entry.Location{Parent: then, Name: name}, r)
+		now, exists = t.Child(entry.Location{Parent: now, Name: name})
+		if !existed || !exists {
+			return false
+		}
+		if !MayStandIn(t, t.Head(now), t.At(then, r).Version) {
+			return true
+		}
 	}
 	return false
 }

@@ -155,10 +155,7 @@ func TestRollbackInstallsNothingOfAPerson(t *testing.T) {
 	then := w.head()
 	w.must(w.savePersonal(sam, mv("d/.envrc", "text", then), mv("e/.vscode", "plain", then)))
 	for _, cmd := range []command.RollbackCmd{{Path: "d"}, {Undelete: []id.Path{"e/.vscode/tasks.json"}}} {
-		cmd.Folder = w.folder
-		cmd.Target = then.Revision
-		cmd.TargetHash = then.Hash
-		w.must(w.do(nodeA, cmd))
+		w.must(w.rollBackWith(then, cmd))
 	}
 	w.equal("restored", w.current("d/.envrc").IsLive() && w.current("e/.vscode/tasks.json").IsLive(), true)
 	w.wantInstalled("d e plain plain/tasks.json text")
@@ -176,4 +173,61 @@ func TestAbsorbInstallsNothingOfAPerson(t *testing.T) {
 	merged, _ := w.absorb(branch)
 	merged.equal("kept", merged.current(".envrc").IsLive() && merged.current(".git/hooks/run").IsLive(), true)
 	merged.wantInstalled(".npmrc plain")
+}
+
+func (w *world) rollBackWith(then command.Base, cmd command.RollbackCmd) Outcome {
+	cmd.Folder = w.folder
+	cmd.Target = then.Revision
+	cmd.TargetHash = then.Hash
+	return w.do(nodeA, cmd)
+}
+
+func TestRollbackKeepsAPersonOutOfAMachinesDirectory(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	sam := w.addOwner()
+	w.must(w.savePersonal(sam, put(".git/hooks/run", w.head(), file("x")), put("x/tasks.json", w.head(), file("x"))))
+	w.must(w.savePersonal(sam, mv("x", ".vscode", w.head())))
+	then := w.head()
+	w.must(w.savePersonal(sam, del(".git/hooks/run", then), del(".git/hooks", then), del(".git", then), mv(".vscode", "x", then)))
+	w.putAll(".git/config", ".vscode/settings.json")
+	const installed = ".git .git/config .vscode .vscode/settings.json x x/tasks.json"
+	for _, p := range []id.Path{".git/hooks/run", ".git/hooks", ".vscode/tasks.json"} {
+		w.equal("undelete", w.rollBackWith(then, command.RollbackCmd{Undelete: []id.Path{p}}).Kind, Unchanged)
+		w.equal("rollback", w.rollBackWith(then, command.RollbackCmd{Path: p}).Kind, Refused)
+		w.wantInstalled(installed)
+	}
+
+	// Another directory of hers can take the file.
+	w.must(w.commit(nodeA, mv(".git", "old", w.head())))
+	w.must(w.savePersonal(sam, put(".git/config", w.head(), file("x"))))
+	w.must(w.rollBackWith(then, command.RollbackCmd{Undelete: []id.Path{".git/hooks/run"}}))
+	w.equal("restored", w.current(".git/hooks/run").IsLive(), true)
+	w.wantInstalled(".vscode .vscode/settings.json old old/config x x/tasks.json")
+}
+
+func TestPersonsFileDoesNotReplacePurgedContent(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	sam := w.addOwner()
+	w.putAll(".vscode/tasks.json")
+	then := w.head()
+	w.must(w.commit(nodeA, del(".vscode/tasks.json", then), del(".vscode", then)))
+	w.purge(".vscode/tasks.json")
+	w.must(w.savePersonal(sam, put(".vscode/tasks.json", w.head(), file("x"))))
+	w.must(w.rollBackWith(then, command.RollbackCmd{}))
+	w.wantInstalled(".vscode")
+}
+
+func TestResolutionInstallsNothingOfAPerson(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	sam := w.addOwner()
+	branch := w.restored()
+	w.putAll(".envrc")
+	branch.must(branch.savePersonal(sam, put(".envrc", branch.head(), file("x"))))
+	merged, _ := w.absorb(branch)
+	merged.wantInstalled(".envrc")
+	merged.must(merged.do(nodeA, command.ResolveCmd{Folder: merged.folder, Conflict: 1, Keep: command.KeepLoser, Seen: merged.head()}))
+	merged.wantInstalled("")
 }

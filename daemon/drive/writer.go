@@ -309,8 +309,8 @@ func (via route) plan(r changeRequest, inspect func(*history.Tree, changePlan)) 
 		if err != nil {
 			return err
 		}
-		if r.Action == api.DriveCopy && !via.untrusted && plan.sourceDir != entry.Root && tree.HasMarks() {
-			if err := checkNoneWithheld(tree, plan.sourceDir); err != nil {
+		if !via.untrusted {
+			if err := checkSource(tree, r, plan); err != nil {
 				return err
 			}
 		}
@@ -330,8 +330,23 @@ func (via route) plan(r changeRequest, inspect func(*history.Tree, changePlan)) 
 	return plan, err
 }
 
-// checkNoneWithheld refuses to copy a directory that contains a withheld entry. The copy would be this machine's,
-// and so would be installed.
+// checkSource refuses this machine's copy or rename of what is withheld. The result could be an entry of this
+// machine's, and so would be installed. A renamed directory may contain withheld entries, because they keep their marks.
+func checkSource(tree *history.Tree, r changeRequest, plan changePlan) error {
+	isTransfer := r.Action == api.DriveCopy || r.Action == api.DriveRename
+	if !isTransfer || !tree.HasMarks() {
+		return nil
+	}
+	if from := id.Path(r.From); meta.IsWithheldAt(tree, from) {
+		return refusedAt(reason.NotRestorable, from)
+	}
+	if r.Action == api.DriveRename || plan.sourceDir == entry.Root {
+		return nil
+	}
+	return checkNoneWithheld(tree, plan.sourceDir)
+}
+
+// checkNoneWithheld refuses a directory that contains a withheld entry.
 func checkNoneWithheld(tree *history.Tree, dir entry.ID) error {
 	for child := range tree.Children(dir) {
 		x := tree.Head(child)

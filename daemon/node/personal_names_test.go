@@ -103,6 +103,57 @@ func TestSyncingWithholdsAPersonsNames(t *testing.T) {
 	}
 }
 
+func TestUndoKeepsAPersonOutOfAMachinesDirectory(t *testing.T) {
+	f := newAppFixture(t)
+	root := f.syncOwnFolder()
+	app := f.addApp("samira", "pc")
+	app.want(201, "MKCOL", "x", "")
+	app.want(201, "PUT", "x/launch.json", "hers")
+	app.wantTransfer(201, "MOVE", "x/launch.json", "text")
+	moved := f.headOf("samira")
+	app.wantTransfer(201, "MOVE", "x", ".vscode")
+	app.want(201, "PUT", ".vscode/tasks.json", "hers")
+	app.want(204, "DELETE", ".vscode", "")
+	deleted := f.headOf("samira")
+	f.settle()
+	mkdir(t, root, ".vscode")
+	f.save(root, ".vscode/mine")
+
+	target := api.Target{Folder: "samira"}
+	for _, number := range []uint64{uint64(deleted), uint64(moved)} {
+		request := api.UndoRequest{Target: target, Rev: &api.Rev{Kind: api.RevNumber, Number: number}}
+		undone, err := api.OpUndo.Call(f.ctx, f.n.api(), request, ignoreChange)
+		if err != nil || undone.Changes != 0 || undone.Skipped == 0 {
+			t.Errorf("undo revision %d: %+v, %v", number, undone, err)
+		}
+	}
+	found, err := api.OpUndelete.Call(f.ctx, f.n.api(), api.UndeleteRequest{Target: target, All: true}, ignoreChange)
+	if err != nil || found.Changes != 0 || found.Occupied == 0 {
+		t.Errorf("undelete: %+v, %v", found, err)
+	}
+	f.settle()
+	f.wantOnDisk(root, ".vscode .vscode/mine text")
+}
+
+func TestMachineTransfersNothingThatIsWithheld(t *testing.T) {
+	f := newAppFixture(t)
+	root := f.syncOwnFolder()
+	f.save(root, ".envrc")
+	storeAnyNames(f)
+	for _, c := range []api.DriveChange{
+		changeOf(api.DriveCopy, "p/.git", ".git"),
+		changeOf(api.DriveCopy, "travel-journal", "p/travel-journal"),
+		changeOf(api.DriveCopy, "p/.git/index.lock", ".npmrc"),
+		changeOf(api.DriveRename, "travel-journal", ".envrc"),
+		changeOf(api.DriveRename, "p/.git/index.lock", "p/.envrc"),
+	} {
+		c.Folder = "samira"
+		if _, err := f.n.writer.Change(f.ctx, c, nil); err == nil || !api.AsError(err).Cause.Is(reason.NotRestorable) {
+			t.Errorf("%s %s to %s: %v", c.Action, c.From, c.Path, err)
+		}
+	}
+}
+
 func (f *appFixture) folderNamed(name string) id.Folder {
 	found, err := f.n.trees.Folder(name)
 	f.must(err)

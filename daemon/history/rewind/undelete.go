@@ -21,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
 const (
@@ -75,7 +76,8 @@ func (s *Service) Undelete(
 	}
 	plan.needsEdits = offline || s.delegate != nil
 	plan.folder = folderView
-	plan.saves = saves.NewFinder(v, f.ID, folderView.Entries())
+	plan.tree = folderView.Entries()
+	plan.saves = saves.NewFinder(v, f.ID, plan.tree)
 	plan.limits = s.guestLimits(v, f.ID, e)
 	plan.head = head.Revision
 	plan.res.Previous = revisions.PublicNumber(folderView, head.Revision)
@@ -206,6 +208,7 @@ type undeletePlan struct {
 	req    api.UndeleteRequest
 	saves  *saves.Finder
 	folder *meta.FolderView
+	tree   *history.Tree // at the head
 	head   id.Revision
 	target id.Path
 	root   string // the folder's directory, or "" if this node does not sync it
@@ -293,7 +296,7 @@ func (u *undeletePlan) add(newest meta.Version) error {
 	}
 	reusesDir := isDir && onDisk != nil && onDisk.IsDir()
 	inTheWay := onDisk != nil && !reusesDir
-	if parent.occupied || inTheWay {
+	if parent.occupied || inTheWay || meta.IsDisplaced(u.tree, newest.Path, deletion.Until) {
 		u.res.Occupied++
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -171,7 +172,8 @@ func (p *undoPlan) occupant(l entry.Location) (entry.ID, bool) {
 func (p *undoPlan) place(s *undoStep) entry.ID {
 	s.value.Parent = p.directory(s.value.Parent)
 	other, taken := p.occupant(s.value.Location)
-	if taken && !s.now.Exists() && p.after(other).SameContent(s.value) {
+	isMadeAgain := taken && !s.now.Exists() && p.after(other).SameContent(s.value)
+	if isMadeAgain && meta.MayStandIn(p.tree, p.tree.Head(other), entry.Version{ID: s.id, Entry: s.value}) {
 		delete(p.steps, s.id)
 		return other
 	}
