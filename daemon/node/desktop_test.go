@@ -68,8 +68,13 @@ func (f *appFixture) addDesktop(name string, keepsCookies bool) *desktop {
 func (d *desktop) do(status int, method, path, body string, headers ...string) httpAnswer {
 	d.t.Helper()
 	got := d.ask(status, method, filesRoot+path, body, slices.Concat(d.headers, headers, []string{"Cookie: " + d.cookie})...)
-	if given := got.header.Get("Set-Cookie"); given != "" && d.keepsCookies {
-		d.cookie, _, _ = strings.Cut(given, ";")
+	var pairs []string
+	for _, given := range got.header.Values("Set-Cookie") {
+		pair, _, _ := strings.Cut(given, ";")
+		pairs = append(pairs, pair)
+	}
+	if len(pairs) > 0 && d.keepsCookies {
+		d.cookie = strings.Join(pairs, "; ")
 	}
 	return got
 }
@@ -153,6 +158,13 @@ func TestDesktopGetsANewFingerprintInDoubt(t *testing.T) {
 		window.cookie = earlier
 		f.restart(f.snapshot())
 	})
+	window.wantRenewal(true, "a restore, and the cookie that a crashed program had saved before it", func() {
+		saved, _, _ := strings.Cut(window.cookie, ";")
+		restore := f.snapshot()
+		window.do(201, "PUT", "lost", "mine")
+		window.cookie = saved
+		f.restart(restore)
+	})
 	window.wantRenewal(false, "a cookie that was made up", func() { window.cookie = "lockstep_seen=a.AAAA.b" })
 	if got := f.countRestoreAlerts(); got != 0 {
 		t.Errorf("the owner has %d alerts", got)
@@ -186,8 +198,8 @@ func checkEchoes(t *testing.T, canWrite bool) {
 		pc.do(404, "PROPFIND", "docs/trip", askFor("<d:getetag/>"), "Depth: 0") // This is how it recognizes a rename.
 		pc.do(201, "PUT", "docs/trip/rome", "first")
 		pc.do(201, "PUT", "docs/plan%20(conflicted%20copy%20Samira%202027-01-10%20101500).txt", "first")
-		if mustLookAgain := pc.poll() != before; mustLookAgain != (sync == 0) {
-			t.Errorf("after sync %d, the client looks again: %t", sync, mustLookAgain)
+		if pc.poll() == before {
+			t.Errorf("after sync %d, the client does not look again", sync)
 		}
 	}
 	if f.headOf("docs") != head {
@@ -213,9 +225,11 @@ func TestDesktopCanPutADeletedFileBack(t *testing.T) {
 	kim.want(204, "DELETE", "docs/theirs", "")
 	pc.beginSync()
 	pc.do(204, "DELETE", "docs/mine", "")
+	kim.want(201, "PUT", "docs/unseen", "text")
+	kim.want(204, "DELETE", "docs/unseen", "")
 
 	pc.beginSync()
-	for _, name := range []string{"docs/theirs", "docs/mine"} {
+	for _, name := range []string{"docs/theirs", "docs/mine", "docs/unseen"} {
 		pc.do(201, "PUT", name, "text")
 		kim.want(200, "GET", name, "")
 	}
@@ -229,11 +243,7 @@ func TestDesktopsConflictedCopyIsOneConflict(t *testing.T) {
 	for _, d := range []*desktop{pc, mac, pc} {
 		d.do(201, "PUT", "docs/thesis"+mark+".txt", "the final text")
 	}
-	var conflicts []api.Conflict
-	f.must(api.OpConflicts.Call(f.ctx, f.n.api(), api.ConflictsRequest{}, func(c api.Conflict) error {
-		conflicts = append(conflicts, c)
-		return nil
-	}))
+	conflicts := f.conflicts()
 	if len(conflicts) != 1 || conflicts[0].Path != "thesis.txt" {
 		t.Fatalf("the conflicts are %+v", conflicts)
 	}
@@ -254,10 +264,12 @@ func TestDesktopRecoversUntilItsFilesFit(t *testing.T) {
 	f.setPerson(api.PersonSetRequest{Limit: new(int64(1 << 20))})
 	f.renewFingerprints()
 	pc.wantRenewal(false, "a refused name", func() { pc.do(403, "PUT", "docs/.lockstepignore", "x") })
-	pc.wantRenewal(true, "a file over the limit", func() { pc.do(http.StatusInsufficientStorage, "PUT", "film", film) })
+	pc.wantRenewal(true, "a file over the limit", func() {
+		pc.do(http.StatusInsufficientStorage, "PUT", "film", film, "Expect: 100-continue")
+	})
 	pc.wantRenewal(true, "a sync that does not try it", func() {})
 	f.setPerson(api.PersonSetRequest{Limit: new(int64(8 << 20))})
-	pc.wantRenewal(false, "the file has arrived", func() { pc.do(201, "PUT", "film", film) })
+	pc.wantRenewal(true, "the file has arrived, but a larger one may be waiting", func() { pc.do(201, "PUT", "film", film) })
 }
 
 func TestDesktopCannotFinishASyncAcrossARenewal(t *testing.T) {
@@ -309,4 +321,75 @@ func TestDesktopsFileProviderIsPausedByAProvenRestore(t *testing.T) {
 			t.Errorf("%s is shown as paused: %t", d.Name, d.PausedAfterRestore)
 		}
 	}
+}
+
+func TestDesktopSeesADeletedDirectoryAsEmptyAtFirst(t *testing.T) {
+	f := newAppFixture(t)
+	kim, pc := f.addApp("kim", "pc"), f.addDesktop("pc", true)
+	for _, dir := range []string{"docs/trip", "docs/trip/rome"} {
+		kim.want(201, "MKCOL", dir, "")
+	}
+	kim.want(201, "PUT", "docs/trip/rome/notes", "text")
+	pc.beginSync()
+	pc.beginSync()
+	kim.want(201, "MKCOL", "docs/unseen", "")
+	for _, dir := range []string{"docs/trip", "docs/unseen"} {
+		kim.want(204, "DELETE", dir, "")
+	}
+
+	list := func(status int, dir string) httpAnswer {
+		return pc.do(status, "PROPFIND", dir, askFor("<d:getetag/><oc:size/><d:getlastmodified/>"), "Depth: 1")
+	}
+	for range 2 {
+		pc.beginSync()
+		if list(207, "").firstProperty("getetag") == pc.poll() {
+			t.Error("the client has no reason to sync again")
+		}
+		if got := list(207, "docs").body; !strings.Contains(got, "/trip/") || strings.Contains(got, "unseen") {
+			t.Errorf("the folder lists %s", got)
+		}
+		if got := list(207, "docs/trip").body + list(207, "docs/trip/rome").body; strings.Contains(got, "notes") {
+			t.Errorf("the directory lists %s", got)
+		}
+	}
+	pc.beginSync()
+	if list(207, "").firstProperty("getetag") != pc.poll() {
+		t.Error("the client goes on syncing")
+	}
+	list(404, "docs/trip")
+	pc.do(201, "MKCOL", "docs/trip", "") // This is an echo from version 3.7.
+	kim.want(404, "PROPFIND", "docs/trip", "", "Depth: 0")
+}
+
+func TestDesktopsConflictedCopyKeepsItsBase(t *testing.T) {
+	f := newAppFixture(t)
+	kim, pc := f.addApp("kim", "pc"), f.addDesktop("pc", true)
+	const mark = "%20(conflicted%20copy%20Samira%202027-01-10%20101500)"
+	pc.do(201, "PUT", "docs/thesis", "draft", "X-OC-Mtime: 1000")
+	edited := pc.do(201, "PUT", "docs/plan", "draft").header.Get("ETag")
+	restore := f.snapshot()
+	forgotten := pc.do(204, "PUT", "docs/thesis", "the final text").header.Get("ETag")
+	f.restart(restore)
+	kim.want(204, "PUT", "docs/plan", "theirs")
+
+	pc.beginSync()
+	pc.do(201, "PUT", "docs/thesis"+mark, "the final text", "OC-ConflictBaseEtag: "+forgotten, "X-OC-Mtime: 2000")
+	pc.do(201, "PUT", "docs/plan"+mark, "mine", "OC-ConflictBaseEtag: "+edited)
+	pc.beginSync() // Version 3.7 may set aside the old text too, which it has downloaded meanwhile.
+	pc.do(201, "PUT", "docs/thesis"+mark, "draft", "OC-ConflictBaseEtag: "+edited, "X-OC-Mtime: 1000")
+	if got := kim.want(200, "GET", "docs/thesis", "").body; got != "the final text" {
+		t.Errorf("the file has %q", got)
+	}
+	conflicts := f.conflicts()
+	if len(conflicts) != 1 || conflicts[0].Path != "plan" || conflicts[0].BaseRevision == 0 {
+		t.Errorf("the conflicts are %+v", conflicts)
+	}
+}
+
+func (f *appFixture) conflicts() (all []api.Conflict) {
+	f.must(api.OpConflicts.Call(f.ctx, f.n.api(), api.ConflictsRequest{}, func(c api.Conflict) error {
+		all = append(all, c)
+		return nil
+	}))
+	return all
 }

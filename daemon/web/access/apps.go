@@ -37,6 +37,9 @@ func (n *Namespace) Version(p id.Path, dir api.DriveEntry) (version id.Digest, o
 	if n.visit != nil {
 		parts += n.visit.Epoch()
 	}
+	if n.emptied.Has(p) { // The client must come back, and look here again.
+		parts += n.syncName
+	}
 	if p == "" {
 		for _, mount := range n.mounts {
 			ofMount, err := mount.versionOf(describeMount(mount.share))

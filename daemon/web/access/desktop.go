@@ -1,11 +1,13 @@
 package access
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/zeebo/blake3"
 
@@ -38,9 +40,9 @@ var (
 	errAppRenewed = &publicError{http.StatusServiceUnavailable, "The server's files have changed. The next sync continues here."}
 )
 
-// AdmitDesktop makes n the view of a desktop app that has returned the given cookie. Call it before any other method.
-func (n *Namespace) AdmitDesktop(engine appgate.Engine, cookie string) (_ *appgate.Visit, err error) {
-	n.visit, err = n.shares.opts.Apps.Admit(n.credential, engine, cookie)
+// AdmitDesktop makes n the view of a desktop app that has returned the given cookies. Call it before any other method.
+func (n *Namespace) AdmitDesktop(engine appgate.Engine, returned appgate.Cookies) (_ *appgate.Visit, err error) {
+	n.visit, err = n.shares.opts.Apps.Admit(n.credential, engine, returned)
 	return n.visit, err
 }
 
@@ -59,7 +61,7 @@ func explainGate(err error) error {
 type Upload struct {
 	// Data replaces the argument of Sift.
 	Data io.Reader
-	// IsEcho is true if the data must not be saved. Hash is then that of its content.
+	// IsEcho is true if the data must not be saved. Hash is that of the data, if Sift has read it.
 	IsEcho bool
 	Hash   id.Digest
 
@@ -73,12 +75,15 @@ func (u *Upload) Close() {
 	}
 }
 
-// Sift finds out whether the data of a new file is an echo of what was at p, or of one of its conflict copies. It reads
-// the data only if one of those has the same size. It is only for a desktop app.
-func (n *Namespace) Sift(p id.Path, data io.Reader, size int64) (*Upload, error) {
+// Sift finds out whether the data of a new file is an echo of what was at p. If the file is the app's conflicted copy of p, it
+// may also repeat what p has now, or one of p's conflict copies. Sift reads the data of such a copy, and other data only if a
+// version has the same size. It is only for a desktop app.
+func (n *Namespace) Sift(p id.Path, isCopy bool, data io.Reader, size int64) (*Upload, error) {
 	u := &Upload{Data: data}
-	held, err := n.heldAt(p, func(x history.Record) bool { return x.Kind == entry.File && x.Size == size })
-	if err != nil || len(held) == 0 {
+	held, err := n.heldAt(p, entry.File, isCopy)
+	held = slices.DeleteFunc(held, func(x history.Record) bool { return x.Size != size })
+	mustRead := isCopy || len(held) > 0
+	if err != nil || !mustRead || size < 0 {
 		return u, err
 	}
 	content, err := u.complete(n.shares.opts.Spool, size)
@@ -115,31 +120,82 @@ func (u *Upload) complete(dir spool.Dir, size int64) (_ *io.SectionReader, err e
 	return u.spooled.Content(), nil
 }
 
-// EchoedDirectory returns the directory that a desktop app still has at p, although someone else has deleted or moved
-// it. The result is nil if there is none. Nothing must be at p now.
-func (n *Namespace) EchoedDirectory(p id.Path) (*api.DriveEntry, error) {
-	held, err := n.heldAt(p, func(x history.Record) bool { return x.Kind == entry.Dir })
-	if err != nil || len(held) == 0 {
-		return nil, err
-	}
-	return new(drive.EntryOf(held[0].Version)), nil
+// ConflictedCopy is what a desktop app says about the version of a file that it has set aside.
+type ConflictedCopy struct {
+	// BaseHash is the start of the hash of the content that it had last synced. It may be empty.
+	BaseHash []byte
+	ModTime  time.Time
 }
 
-// heldAt returns the versions that match, among those that a desktop app may still have at p.
-func (n *Namespace) heldAt(p id.Path, matches func(history.Record) bool) (held []history.Record, err error) {
+// minBaseHash is the shortest ConflictedCopy.BaseHash that is believed.
+const minBaseHash = 16
+
+// BaseOfCopy returns the version of the file at p that the upload of a conflicted copy is an edit of, or nil if that is not
+// known. An earlier version lets the conflict be merged. The current one is the result if the server has forgotten the
+// copy's content in a restore, and nobody else has changed the file since. The newer text then keeps the file's name.
+func (n *Namespace) BaseOfCopy(p id.Path, u *Upload, c ConflictedCopy) (base *api.DriveEntry, err error) {
+	if len(c.BaseHash) < minBaseHash {
+		return nil, nil
+	}
+	at := n.resolve(p)
+	taken := n.visit.Taken(at.access.share.Folder, entry.File)
+	err = at.access.look(func(s *sight) error {
+		current, err := s.find(at.path)
+		if err != nil || current.Kind != entry.File || bytes.HasPrefix(current.Hash[:], c.BaseHash) {
+			return err
+		}
+		examined := 0
+		for x := range s.tree.Records(current.ID, current.Revision) {
+			if x.IsLive() && !x.Purged && bytes.HasPrefix(x.Hash[:], c.BaseHash) {
+				base = new(drive.EntryOf(x.Version))
+				return nil
+			}
+			examined++
+			if examined == maxVersions {
+				return nil
+			}
+		}
+		wasSynced := bytes.HasPrefix(u.Hash[:], c.BaseHash)
+		isNewer := c.ModTime.Unix() > current.ModTime.Seconds
+		if wasSynced && isNewer && !(backlog{sight: s, app: n.credential, taken: taken}).has(current.Revision) {
+			base = new(drive.EntryOf(current.Version))
+		}
+		return nil
+	})
+	return base, err
+}
+
+// IsEchoedDirectory reports whether a desktop app still has a directory at p, although someone else has deleted or moved
+// it. Nothing must be at p now.
+func (n *Namespace) IsEchoedDirectory(p id.Path) (bool, error) {
+	held, err := n.heldAt(p, entry.Dir, false)
+	return len(held) > 0, err
+}
+
+// heldAt returns the versions of a kind that a desktop app may still have at p. withCopies adds the conflict copies
+// of those, and versions that the app has never been shown.
+func (n *Namespace) heldAt(p id.Path, kind entry.Kind, withCopies bool) (held []history.Record, err error) {
 	at := n.resolve(p)
 	if at.path == "" || at.path.Check() != nil {
 		return nil, nil
 	}
-	taken := n.visit.Taken(at.access.share.Folder)
+	taken := n.visit.Taken(at.access.share.Folder, kind)
+	shown, isShownKnown := n.visit.Shown(at.access.share.Folder)
 	err = at.access.look(func(s *sight) error {
-		b := backlog{sight: s, app: n.credential, taken: taken}
-		for _, i := range b.occupants(at.path) {
+		b := backlog{sight: s, app: n.credential, taken: taken, includesOwn: withCopies}
+		entries := b.occupants(at.path)
+		if withCopies && len(entries) > 0 {
+			entries = append(entries, b.conflictCopies(entries)...)
+		}
+		for _, i := range entries {
 			held = append(held, b.versions(i)...)
+		}
+		if isShownKnown && !withCopies { // The app's user has come by such a file in another way, and means to add it.
+			held = slices.DeleteFunc(held, func(x history.Record) bool { return x.Revision > shown && b.has(x.Revision) })
 		}
 		return nil
 	})
-	return slices.DeleteFunc(held, func(x history.Record) bool { return !matches(x) }), err
+	return slices.DeleteFunc(held, func(x history.Record) bool { return x.Kind != kind }), err
 }
 
 // backlog is the part of a folder's history that a desktop app has not applied to its disk.
@@ -147,6 +203,8 @@ type backlog struct {
 	*sight
 	app   meta.Share
 	taken id.Revision
+	// includesOwn counts the app's own saves too. It has yet to download one that BaseOfCopy has made the current version.
+	includesOwn bool
 }
 
 // has reports whether the app has yet to apply a revision.
@@ -157,10 +215,11 @@ func (b backlog) has(r id.Revision) bool {
 	c, _, err := b.view.In(b.share.Folder).Commit(r)
 	b.tree.Fail(err)
 	// A removal of lost files asks for the very uploads that would otherwise be echoes.
-	return c.Node != b.app.Guest && c.Time.After(b.app.Created) && !c.IsRemovalForApps()
+	counts := b.includesOwn || c.Node != b.app.Guest
+	return counts && c.Time.After(b.app.Created) && !c.IsRemovalForApps()
 }
 
-// occupants returns the entries that the app may know at p, and the conflict copies that were made of those.
+// occupants returns the entries that the app may know at p.
 func (b backlog) occupants(p id.Path) []entry.ID {
 	head, err := b.view.In(b.share.Folder).Head()
 	b.tree.Fail(err)
@@ -172,17 +231,18 @@ func (b backlog) occupants(p id.Path) []entry.ID {
 		}
 		found = children
 	}
-	if len(found) == 0 {
-		return nil
-	}
-	all := slices.Clone(found)
+	return found
+}
+
+// conflictCopies returns the copies that were made of some entries.
+func (b backlog) conflictCopies(originals []entry.ID) (copies []entry.ID) {
 	b.tree.Fail(b.view.In(b.share.Folder).Conflicts(func(c meta.Conflict) error {
-		if c.CopyID != entry.Root && slices.Contains(found, c.ID) {
-			all = append(all, c.CopyID)
+		if c.CopyID != entry.Root && slices.Contains(originals, c.ID) {
+			copies = append(copies, c.CopyID)
 		}
 		return nil
 	}))
-	return all
+	return copies
 }
 
 // appendOccupants appends the entry that is at l, and those that have left l in the backlog.

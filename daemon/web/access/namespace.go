@@ -33,8 +33,10 @@ type Namespace struct {
 	root       *Access
 	// mounts includes the suspended ones. An app would delete its copy of a folder that a listing left out.
 	mounts []*Access
-	// visit is set by AdmitDesktop.
-	visit *appgate.Visit
+	// visit is set by AdmitDesktop, and the other two by ShowEmptied.
+	visit    *appgate.Visit
+	emptied  appgate.Emptied
+	syncName string
 }
 
 // place is what a path of a Namespace resolves to.
@@ -195,7 +197,11 @@ func (n *Namespace) Stat(ctx context.Context, p id.Path) (api.DriveEntry, error)
 	if at.isMount() {
 		return describeMount(at.access.share), nil
 	}
-	return at.access.Stat(ctx, at.path)
+	e, err := at.access.Stat(ctx, at.path)
+	if n.emptied.Has(p) && isNotFound(err) {
+		return StandIn(p), nil
+	}
+	return e, err
 }
 
 // Open is like Access.Open.
@@ -209,6 +215,13 @@ func (n *Namespace) Open(ctx context.Context, p id.Path) (io.ReadSeekCloser, api
 
 // List is like Access.List. The mounts follow the other entries of the root.
 func (n *Namespace) List(ctx context.Context, p id.Path, fn func(api.DriveEntry) error) error {
+	if n.emptied.Has(p) {
+		return n.listWithEmptied(ctx, p, fn)
+	}
+	return n.listStored(ctx, p, fn)
+}
+
+func (n *Namespace) listStored(ctx context.Context, p id.Path, fn func(api.DriveEntry) error) error {
 	at, err := n.resolveVisible(p)
 	if err != nil {
 		return err

@@ -7,7 +7,7 @@
 //   - Evidence. A cookie names the history that an app was last shown. One from history that this machine lacks proves a
 //     restore, and renews every app's fingerprint.
 //   - Doubt. After a start, an app that does not return the very cookie that it was last given gets a new fingerprint,
-//     unless the machine has only paused; see stopMark.
+//     unless the machine has only paused; see doubts.
 //
 // A needless renewal must be harmless. It makes the app upload what others have deleted or replaced since it last
 // synced, so the package also knows which revisions each app has taken; see progress.

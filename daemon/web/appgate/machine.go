@@ -16,8 +16,9 @@ import (
 const (
 	// machineNote is the key of the machineState in the local store.
 	machineNote = "apps"
-	// maxPause is the longest stop after which a machine is still sure that it was not restored.
-	maxPause = 2 * time.Minute
+	// maxPause is the longest stop after which a machine is still sure that it was not restored. maxReboot is the longest in
+	// which an app is unlikely to have quit, started, synced with a later state and crashed.
+	maxPause, maxReboot = 2 * time.Minute, 15 * time.Minute
 	// maxEras limits machineState.Eras. A cookie from an era that has dropped out proves its restore once more.
 	maxEras = 16
 )
@@ -25,9 +26,8 @@ const (
 // machineState is what all apps share. It is zero, and not stored, until the first app is admitted.
 type machineState struct {
 	// Key signs cookies, so that an app cannot make up a restore.
-	Key string `json:"key"`
-	// Start is replaced at each start that may have followed a restore.
-	Start string `json:"start"`
+	Key    string `json:"key"`
+	Doubts doubts `json:"doubts"`
 	// Eras has a random name for the time since the last proven restore, and then those of the times before.
 	Eras []string `json:"eras"`
 	// Stop is zero while the machine runs, and after a crash.
@@ -36,31 +36,45 @@ type machineState struct {
 
 func (s *machineState) era() string { return s.Eras[0] }
 
+// doubts has random names for the last starts that may have followed a restore.
+type doubts struct {
+	// Reboot is for a short, clean stop. Any cookie can settle that, and Gap only one that cannot be out of date.
+	Reboot string `json:"reboot"`
+	Gap    string `json:"gap"`
+}
+
 // stopMark describes a clean stop.
 type stopMark struct {
 	At time.Time `json:"at"`
-	// Original identifies the boot, and the very file home.StoppedFile. No copy of the home has the same value. The boot
-	// counts because a machine without a clock of its own resumes at the time that its disk remembers.
+	// Original identifies the very file home.StoppedFile. No copy of the home has the same value.
 	Original string `json:"original"`
+	// Boot counts because a machine without a clock of its own resumes at the time that its disk remembers.
+	Boot string `json:"boot"`
 }
 
-// isPause reports whether a machine that is starting has only paused since it made the mark. now is the mark that it
-// would read today.
-func (m stopMark) isPause(now stopMark) bool {
-	elapsed := now.At.Sub(m.At)
-	return m.Original != "" && m.Original == now.Original && elapsed >= 0 && elapsed < maxPause
+// after returns the doubts of a machine that made the mark stop, and that reads the mark start now.
+func (d doubts) after(stop, start stopMark) doubts {
+	elapsed := start.At.Sub(stop.At)
+	isOriginal := stop.Original != "" && stop.Original == start.Original
+	switch {
+	case !isOriginal, elapsed < 0, elapsed >= maxReboot:
+		d.Gap = rand.Text()
+	case stop.Boot != start.Boot, elapsed >= maxPause:
+		d.Reboot = rand.Text()
+	}
+	return d
 }
 
 // readMark returns a mark without an Original if the file cannot be read.
 func readMark(h home.Dir) stopMark {
-	mark := stopMark{At: time.Now().UTC()}
+	mark := stopMark{At: time.Now().UTC(), Boot: vfs.BootID(string(h))}
 	dir, err := vfs.OpenReal(string(h))
 	if err != nil {
 		return mark
 	}
 	defer dir.Close()
 	if st, err := dir.Lstat(home.StoppedFile); err == nil && st.Kind == vfs.File {
-		mark.Original = fmt.Sprint(vfs.BootID(string(h)), " ", st.Ino, " ", st.CTime)
+		mark.Original = fmt.Sprint(st.Ino, " ", st.CTime)
 	}
 	return mark
 }
@@ -74,9 +88,7 @@ func (g *Gate) noteStart() error {
 	if found, err := g.opts.Local.ReadNote(machineNote, &state); err != nil || !found {
 		return err
 	}
-	if !state.Stop.isPause(readMark(g.opts.Home)) {
-		state.Start = rand.Text()
-	}
+	state.Doubts = state.Doubts.after(state.Stop, readMark(g.opts.Home))
 	state.Stop = stopMark{}
 	return g.setMachine(state)
 }
@@ -98,7 +110,7 @@ func (g *Gate) beginFirstEra() error {
 	if g.machine.Key != "" {
 		return nil
 	}
-	return g.setMachine(machineState{Key: rand.Text(), Start: rand.Text(), Eras: []string{rand.Text()}})
+	return g.setMachine(machineState{Key: rand.Text(), Eras: []string{rand.Text()}})
 }
 
 // noteRestore renews every app's fingerprint and tells the owner, because a cookie from the given era names history

@@ -1,7 +1,6 @@
 package appgate
 
 import (
-	"maps"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -11,13 +10,13 @@ const (
 	// The desktop client does not try a failed file again for 25 seconds, and for five times as long after each further
 	// failure, up to a day. These values are a little longer.
 	firstRetry, retryFactor, lastRetry = time.Minute, 5, 25 * time.Hour
-	// maxOwed limits progress.Owed. Further paths share the key anyPath, which only time removes.
-	maxOwed = 256
-	anyPath = ""
+	// A client that goes on repeating its echoes would sync for ever if each made it list again. So after quickAttempts, the
+	// pauses begin at a minute and double, up to maxDoublings times.
+	quickAttempts, maxDoublings = 4, 8
 )
 
-// revisions has one revision for each folder.
-type revisions = map[id.Folder]id.Revision
+// Revisions has one revision for each folder. It is never changed once it is made.
+type Revisions = map[id.Folder]id.Revision
 
 // progress follows the syncs of one directory by one desktop client. The client says nothing of how a sync has ended,
 // so each is judged when the next begins.
@@ -28,8 +27,14 @@ type revisions = map[id.Folder]id.Revision
 type progress struct {
 	// Taken has the revisions whose deletions and edits the client has applied to its disk. Listed has the newest that it
 	// has been shown in a listing.
-	Taken  revisions `json:"taken,omitempty"`
-	Listed revisions `json:"listed,omitempty"`
+	Taken  Revisions `json:"taken,omitempty"`
+	Listed Revisions `json:"listed,omitempty"`
+	// Earlier has what Listed was when the latest syncs began, newest first. A deleted directory is shown as empty in two
+	// syncs, because the first may be interrupted. TakenDirectories is like Taken for those, and so lags behind it.
+	Earlier          [3]Revisions `json:"earlier"`
+	TakenDirectories Revisions    `json:"taken_directories,omitempty"`
+	// emptied is that of the latest sync. A restart ends that sync.
+	emptied Emptied
 
 	// Began, Fingerprint and Epoch are those of the latest sync. See Visit.Epoch.
 	Began       time.Time `json:"began"`
@@ -45,35 +50,40 @@ type progress struct {
 	// HasEchoed is true if the latest sync had an echo. HasStrays is true until the client must have removed all echoes.
 	HasEchoed bool `json:"echoed,omitempty"`
 	HasStrays bool `json:"strays,omitempty"`
-	// Echoes is a checksum of the echoes in the last sync that had any. It is a part of the epoch, so that the client
-	// looks at them again. A counter would keep a client that repeats its echoes syncing for ever.
-	Echoes uint64 `json:"echoes,omitempty"`
+	// Relistings is a part of the epoch, and grows so that the client looks at its strays again. Attempts counts that since
+	// there were none, and the next is due at NextAttempt.
+	Relistings  int       `json:"relistings,omitempty"`
+	Attempts    int       `json:"attempts,omitempty"`
+	NextAttempt time.Time `json:"next_attempt,omitzero"`
 
-	// Owed has the paths, by their hash, that the server has failed to save or list during a recovery. Newer clients end
-	// their recovery all the same, and would then delete those paths.
-	Owed map[string]failure `json:"owed,omitempty"`
+	// Failed is when the server has last failed to save or list something during a recovery. Newer clients end their recovery
+	// all the same, and would then delete that. Wait is how long the client may take to try again, or 0 once it has.
+	Failed time.Time     `json:"failed,omitzero"`
+	Wait   time.Duration `json:"wait,omitempty"`
 }
 
-// failure says when a path has last failed, and how long the client may then wait before it tries again.
-type failure struct {
-	At   time.Time     `json:"at"`
-	Wait time.Duration `json:"wait"`
-}
-
-// isOwing reports whether the next sync must have a new fingerprint. It forgets the paths that the latest sync has not tried
-// although they were due, because their user has deleted or renamed them.
+// isOwing reports whether the next sync must have a new fingerprint. That ends only once a sync has had no failure although
+// all were due. The success of the file that has failed is not enough, because the client gives up larger files unasked.
 func (p *progress) isOwing() bool {
-	maps.DeleteFunc(p.Owed, func(_ string, f failure) bool { return p.Began.Sub(f.At) > f.Wait })
-	return len(p.Owed) > 0
+	if p.Began.Sub(p.Failed) > p.Wait {
+		p.Wait = 0
+	}
+	return p.Wait > 0
 }
 
 // begin ends the latest sync, and starts the next.
 func (p *progress) begin(now time.Time, fingerprint, epoch string) {
-	wasOrdinary := !p.HasEchoed && !p.Began.Equal(p.Renewed) && len(p.Owed) == 0
-	leftStrays := p.HasStrays && !p.IsThorough
-	if wasOrdinary && !leftStrays {
-		p.Taken = maps.Clone(p.Listed)
+	// A sync with a new fingerprint may have been interrupted before its echoes. The very first is trusted, because every
+	// deletion since the app was added would otherwise count as not taken.
+	mayHaveOmittedEchoes := p.Began.Equal(p.Renewed) && p.Taken != nil
+	wasOrdinary := !mayHaveOmittedEchoes && p.Wait == 0
+	p.Earlier = [...]Revisions{p.Listed, p.Earlier[0], p.Earlier[1]}
+	if wasOrdinary && !p.hasLeftStrays() {
+		p.Taken = p.Listed
+		p.TakenDirectories = p.Earlier[2]
 		p.HasStrays = false
+		p.Attempts = 0
+		p.NextAttempt = time.Time{}
 	}
 	// A sync that is interrupted leaves the client in its recovery, however long it then sleeps.
 	p.IsRecovering = p.Began.Sub(p.Renewed) < lastRetry
@@ -88,26 +98,67 @@ func (p *progress) begin(now time.Time, fingerprint, epoch string) {
 	p.Epoch = epoch
 }
 
-// noteEcho adds an echo, given by any number that identifies it, to the latest sync.
-func (p *progress) noteEcho(echo uint64) {
-	if !p.HasEchoed {
-		p.Echoes = 0
-	}
-	p.Echoes += echo
-	p.HasEchoed = true
-	p.HasStrays = true
+// hasLeftStrays reports whether the client may still have an echo on its disk after the latest sync.
+func (p *progress) hasLeftStrays() bool {
+	mayBeUnlisted := p.HasStrays && !p.IsThorough
+	return p.HasEchoed || mayBeUnlisted
 }
 
-// noteFailure records that a path could not be saved or listed, for a cause that may pass.
-func (p *progress) noteFailure(now time.Time, path string) {
+// noteEcho records the first echo of the latest sync.
+func (p *progress) noteEcho(now time.Time) {
+	p.HasEchoed = true
+	p.HasStrays = true
+	p.relistIfDue(now)
+}
+
+// relistIfDue changes the epoch, if the client has strays and it is time for another attempt to have them removed.
+func (p *progress) relistIfDue(now time.Time) {
+	if !p.hasLeftStrays() || now.Before(p.NextAttempt) {
+		return
+	}
+	p.Relistings++
+	p.Attempts++
+	if p.Attempts >= quickAttempts {
+		p.NextAttempt = now.Add(time.Minute << min(p.Attempts-quickAttempts, maxDoublings))
+	}
+}
+
+// noteFailure records that something could not be saved or listed, for a cause that may pass.
+func (p *progress) noteFailure(now time.Time) {
 	if !p.IsRecovering {
 		return
 	}
-	if _, isKnown := p.Owed[path]; !isKnown && len(p.Owed) >= maxOwed {
-		path = anyPath
+	if isFirstOfSync := p.Failed.Before(p.Began); isFirstOfSync {
+		p.Wait = min(max(retryFactor*p.Wait, firstRetry), lastRetry)
 	}
-	if p.Owed == nil {
-		p.Owed = map[string]failure{}
+	p.Failed = now
+}
+
+// emptiedSince returns the revisions after which a deleted directory is shown as empty in the latest sync.
+func (p *progress) emptiedSince() Revisions {
+	if p.Earlier[1] == nil {
+		return p.Earlier[0]
 	}
-	p.Owed[path] = failure{At: now, Wait: min(max(retryFactor*p.Owed[path].Wait, firstRetry), lastRetry)}
+	return p.Earlier[1]
+}
+
+// Emptied is a set of directories and all their parents. It has the names of those in each.
+type Emptied map[id.Path][]string
+
+// Has reports whether p is in the set.
+func (e Emptied) Has(p id.Path) bool {
+	_, ok := e[p]
+	return ok
+}
+
+// Add adds p and its parents.
+func (e Emptied) Add(p id.Path) {
+	if e.Has(p) {
+		return
+	}
+	e[p] = nil
+	if p != "" {
+		e.Add(p.Dir())
+		e[p.Dir()] = append(e[p.Dir()], p.Base())
+	}
 }

@@ -26,7 +26,7 @@ func newSyncer() *syncer {
 func (s *syncer) sync(fingerprint, epoch string, head id.Revision) {
 	s.now = s.now.Add(time.Minute)
 	s.begin(s.now, fingerprint, epoch)
-	s.Listed = revisions{docs: head}
+	s.Listed = Revisions{docs: head}
 }
 
 func (s *syncer) wantTaken(t *testing.T, want id.Revision) {
@@ -52,33 +52,46 @@ func TestOnlyAnOrdinarySyncTakesDeletions(t *testing.T) {
 func TestEchoesAreTakenOnlyByAThoroughSyncWithoutAny(t *testing.T) {
 	s := newSyncer()
 	s.sync("second", "a", 9)
-	s.noteEcho(7)
+	s.noteEcho(s.now)
 	s.sync("second", "b", 9)
-	s.noteEcho(7)
-	if s.Echoes != 7 {
-		t.Errorf("a repeated echo has changed the epoch: %d", s.Echoes)
-	}
+	s.noteEcho(s.now)
 	for range 3 {
 		s.sync("second", "b", 9)
 		s.wantTaken(t, 1)
 	}
-	s.sync("second", "the next day", 9)
-	s.sync("second", "the next day", 9)
+	s.sync("second", "c", 9)
+	s.sync("second", "c", 9)
 	s.wantTaken(t, 9)
 }
+
+func TestRepeatedEchoesCauseFewerAndFewerRelistings(t *testing.T) {
+	s := newSyncer()
+	for sync := range 24 * 60 {
+		s.sync("second", "any", 9)
+		s.noteEcho(s.now)
+		if sync == 1 && s.Relistings != 2 {
+			t.Error("a client that has left its recovery only at the second try keeps its strays")
+		}
+	}
+	if s.Relistings > 20 {
+		t.Errorf("the client has listed everything %d times in a day", s.Relistings)
+	}
+}
+
+func TestTheFirstSyncTakesEarlierDeletions(t *testing.T) { newSyncer().wantTaken(t, 1) }
 
 func TestAFailureRenewsOnlyDuringARecovery(t *testing.T) {
 	s := newSyncer()
 	s.sync("second", "second", 1)
 	s.now = s.now.Add(30 * 24 * time.Hour) // The lid was closed during that sync.
 	s.sync("second", "second", 1)
-	s.noteFailure(s.now, "film")
+	s.noteFailure(s.now)
 	s.now = s.now.Add(time.Hour)
 	if !s.isOwing() {
 		t.Error("the client gets no chance to try again")
 	}
 	s.sync("third", "third", 1)
-	s.noteFailure(s.now, "film")
+	s.noteFailure(s.now)
 	s.sync("third", "third", 1)
 	s.sync("third", "third", 1)
 	if !s.isOwing() {
@@ -92,36 +105,34 @@ func TestAFailureRenewsOnlyDuringARecovery(t *testing.T) {
 	s.now = s.now.Add(2 * lastRetry)
 	s.sync("third", "third", 1)
 	s.sync("third", "third", 1)
-	s.noteFailure(s.now, "film")
+	s.noteFailure(s.now)
 	if s.isOwing() {
 		t.Error("an ordinary failure renews the fingerprint")
 	}
 }
 
-func TestOwedPathsAreLimited(t *testing.T) {
-	s := newSyncer()
-	for i := range 2 * maxOwed {
-		s.noteFailure(s.now, digest(string(rune(i))))
-	}
-	if _, ok := s.Owed[anyPath]; !ok || len(s.Owed) != maxOwed+1 {
-		t.Errorf("%d paths are owed", len(s.Owed))
-	}
-}
-
-func TestOnlyAShortStopOfTheOriginalIsAPause(t *testing.T) {
-	stop := stopMark{At: time.Now(), Original: "file"}
+func TestWhichCookiesSettleAStart(t *testing.T) {
+	stop := stopMark{At: time.Now(), Original: "file", Boot: "first"}
+	cookies := []Cookies{{}, {Saved: "older", Session: "older"}, {Saved: "last"}, {Saved: "last", Session: "last"}}
 	for name, c := range map[string]struct {
 		stop, start stopMark
-		want        bool
+		// renewals is how many of the cookies, from the first on, are not enough.
+		renewals int
 	}{
-		"restart":             {stop, stopMark{stop.At.Add(time.Minute), "file"}, true},
-		"long stop":           {stop, stopMark{stop.At.Add(maxPause), "file"}, false},
-		"clock has gone back": {stop, stopMark{stop.At.Add(-time.Minute), "file"}, false},
-		"copy":                {stop, stopMark{stop.At, "another"}, false},
-		"no mark":             {stopMark{At: stop.At}, stopMark{At: stop.At}, false},
+		"restart":             {stop, stopMark{stop.At.Add(time.Minute), "file", "first"}, 0},
+		"slow restart":        {stop, stopMark{stop.At.Add(maxPause), "file", "first"}, 2},
+		"reboot":              {stop, stopMark{stop.At.Add(time.Minute), "file", "second"}, 2},
+		"long stop":           {stop, stopMark{stop.At.Add(maxReboot), "file", "first"}, 3},
+		"clock has gone back": {stop, stopMark{stop.At.Add(-time.Minute), "file", "first"}, 3},
+		"copy":                {stop, stopMark{stop.At, "another", "first"}, 3},
+		"no mark":             {stopMark{At: stop.At}, stopMark{At: stop.At}, 3},
 	} {
-		if got := c.stop.isPause(c.start); got != c.want {
-			t.Errorf("%s: got %t", name, got)
+		for i, returned := range cookies {
+			r := record{Cookie: "last"}
+			r.settle(doubts{}.after(c.stop, c.start), returned)
+			if isRenewed := r.Salt != ""; isRenewed != (i < c.renewals) {
+				t.Errorf("%s, %+v: the fingerprint is renewed: %t", name, returned, isRenewed)
+			}
 		}
 	}
 }

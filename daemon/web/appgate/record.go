@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -39,8 +38,8 @@ func (c client) note() string { return fmt.Sprintf("%s/%x/%s", machineNote, c.ap
 type record struct {
 	// Salt is the client's own part of its fingerprint.
 	Salt string `json:"salt"`
-	// Start is the last machineState.Start whose doubt has been settled for this client.
-	Start string `json:"start"`
+	// Doubts are the last ones of the machine that have been settled for this client.
+	Doubts doubts `json:"doubts"`
 	// Cookie is the last one that the client was given.
 	Cookie string `json:"cookie,omitempty"`
 
@@ -48,9 +47,6 @@ type record struct {
 	// at a time, and Root is the one that it began last.
 	Syncs map[string]*progress `json:"syncs,omitempty"`
 	Root  string               `json:"root,omitempty"`
-	// Day is a part of the epoch, and follows the calendar while there are strays. The client then lists every directory
-	// once a day, which shows whether it still repeats its echoes.
-	Day string `json:"day,omitempty"`
 
 	// Fingerprint is the one that a FileProvider had at first. Once that has changed, IsPaused stays true.
 	Fingerprint string `json:"fingerprint,omitempty"`
@@ -62,7 +58,7 @@ func (g *Gate) recordOf(v *meta.View, c client) (*record, error) {
 	if r := g.records[c]; r != nil {
 		return r, nil
 	}
-	r := &record{Salt: rand.Text(), Start: g.machine.Start}
+	r := &record{Salt: rand.Text(), Doubts: g.machine.Doubts}
 	if _, err := g.opts.Local.ReadNote(c.note(), r); err != nil {
 		return nil, fmt.Errorf("read what an app has seen: %w", err)
 	}
@@ -78,6 +74,17 @@ func (g *Gate) recordOf(v *meta.View, c client) (*record, error) {
 	}
 	g.records[c] = r
 	return r, nil
+}
+
+// settle renews the fingerprint, unless the client's cookies remove the machine's doubts.
+func (r *record) settle(now doubts, returned Cookies) {
+	isLast := func(cookie string) bool { return cookie != "" && cookie == r.Cookie }
+	isRebootSettled := r.Doubts.Reboot == now.Reboot || isLast(returned.Saved)
+	isGapSettled := r.Doubts.Gap == now.Gap || isLast(returned.Session)
+	if !isRebootSettled || !isGapSettled {
+		r.renew()
+	}
+	r.Doubts = now
 }
 
 func (r *record) renew() { r.Salt = rand.Text() }
@@ -100,22 +107,19 @@ func (r *record) enter(root string) *progress {
 			byAge := func(a, b string) int { return r.Syncs[a].Began.Compare(r.Syncs[b].Began) }
 			delete(r.Syncs, slices.MinFunc(slices.Collect(maps.Keys(r.Syncs)), byAge))
 		}
-		r.Syncs[root] = &progress{Taken: maps.Clone(r.current().Taken)}
+		r.Syncs[root] = &progress{Listed: r.current().Taken, Taken: r.current().Taken}
 	}
 	r.Root = root
 	return r.Syncs[root]
 }
 
 // epoch returns the value for Visit.Epoch.
-func (r *record) epoch(now time.Time, fingerprint string) string {
-	var echoes uint64
+func (r *record) epoch(fingerprint string) string {
+	relistings := 0
 	for _, p := range r.Syncs {
-		echoes += p.Echoes
-		if p.HasStrays {
-			r.Day = now.UTC().Format(time.DateOnly)
-		}
+		relistings += p.Relistings
 	}
-	return fmt.Sprint(fingerprint, " ", echoes, " ", r.Day)
+	return fmt.Sprint(fingerprint, " ", relistings)
 }
 
 // digest returns a short hash of some texts, in hexadecimal.

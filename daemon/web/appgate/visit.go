@@ -1,7 +1,6 @@
 package appgate
 
 import (
-	"encoding/binary"
 	"errors"
 	"maps"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 var (
@@ -17,6 +17,14 @@ var (
 	// ErrRenewed means that the client's fingerprint has changed since its sync began.
 	ErrRenewed = errors.New("the data fingerprint has changed during a sync")
 )
+
+// Cookies are the two copies of a result of Visit.Cookie that a client has returned. Either may be empty.
+type Cookies struct {
+	// Saved outlasts the program. After a crash it is as old as the last time that the program quit.
+	Saved string
+	// Session ends with the program, so it is never out of date.
+	Session string
+}
 
 // Visit is one request of a desktop app. It must be used by one goroutine.
 type Visit struct {
@@ -28,9 +36,9 @@ type Visit struct {
 	fingerprint, epoch string
 }
 
-// Admit checks what an app has seen, before the machine shows it anything else. returned is the value of its cookie, or
-// "". It fails with ErrPaused, or if a store does. The gate must be open.
-func (g *Gate) Admit(app meta.Share, engine Engine, returned string) (*Visit, error) {
+// Admit checks what an app has seen, before the machine shows it anything else.
+// It fails with ErrPaused, or if a store does. The gate must be open.
+func (g *Gate) Admit(app meta.Share, engine Engine, returned Cookies) (*Visit, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	v := g.opts.Machine.View() // A view from before the lock could lack what a concurrent request has just shown.
@@ -43,7 +51,7 @@ func (g *Gate) Admit(app meta.Share, engine Engine, returned string) (*Visit, er
 	if err != nil {
 		return nil, err
 	}
-	seen, _ := parseCookie(returned, g.machine.Key)
+	seen, _ := parseCookie(returned.Saved, g.machine.Key)
 	isForgotten, err := seen.isForgotten(v)
 	if err != nil {
 		return nil, err
@@ -54,11 +62,8 @@ func (g *Gate) Admit(app meta.Share, engine Engine, returned string) (*Visit, er
 		}
 	}
 	// The record need not be durable. If it is lost in a crash, the next start is in doubt as well.
-	isChanged := r.Start != g.machine.Start
-	if isChanged && (returned == "" || returned != r.Cookie) {
-		r.renew()
-	}
-	r.Start = g.machine.Start
+	isChanged := r.Doubts != g.machine.Doubts
+	r.settle(g.machine.Doubts, returned)
 
 	visit := &Visit{gate: g, client: c, person: app.Person, record: r}
 	if engine == FileProvider {
@@ -115,12 +120,16 @@ func (t *Visit) fingerprintIn(v *meta.View) (string, error) {
 // refresh sets the fingerprint and the epoch. The caller must hold mu.
 func (t *Visit) refresh(v *meta.View) (err error) {
 	t.fingerprint, err = t.fingerprintIn(v)
-	t.epoch = t.record.epoch(time.Now(), t.fingerprint)
+	t.epoch = t.record.epoch(t.fingerprint)
 	return err
 }
 
 // save stores the client's record. The caller must hold mu.
 func (t *Visit) save() error { return t.gate.writeNote(t.client.note(), t.record, false) }
+
+// saveDurably is like save, for what tells an echo from a file that the client's user has put back. A crash is the usual
+// cause of echoes.
+func (t *Visit) saveDurably() error { return t.gate.writeNote(t.client.note(), t.record, true) }
 
 // locked calls fn with mu held.
 func (t *Visit) locked(fn func(*meta.View) error) error {
@@ -138,19 +147,39 @@ func (t *Visit) Fingerprint() string { return t.fingerprint }
 func (t *Visit) Epoch() string { return t.epoch }
 
 // BeginSync records that a Classic client is about to read the fingerprint from the directory root, and then to compare
-// all below it with its disk.
-func (t *Visit) BeginSync(root id.Path) error {
-	return t.locked(func(v *meta.View) error {
+// all below it with its disk. The directories that were deleted after the result belong in SetEmptied.
+func (t *Visit) BeginSync(root id.Path) (since Revisions, err error) {
+	err = t.locked(func(v *meta.View) error {
 		p := t.record.enter(digest(string(root)))
 		if p.isOwing() {
 			t.record.renew()
+		}
+		if t.record.epoch(p.Fingerprint) == p.Epoch { // Otherwise the client is about to list again anyway.
+			p.relistIfDue(time.Now().UTC())
 		}
 		if err := t.refresh(v); err != nil {
 			return err
 		}
 		p.begin(time.Now().UTC(), t.fingerprint, t.epoch)
+		since = p.emptiedSince()
 		return t.save()
 	})
+	return since, err
+}
+
+// SetEmptied sets the deleted directories that the latest sync is shown as empty. The caller must not change them afterwards.
+func (t *Visit) SetEmptied(emptied Emptied) {
+	t.gate.mu.Lock()
+	defer t.gate.mu.Unlock()
+	t.record.current().emptied = emptied
+}
+
+// Emptied returns the argument of SetEmptied, and a text that differs from sync to sync.
+func (t *Visit) Emptied() (_ Emptied, syncName string) {
+	t.gate.mu.Lock()
+	defer t.gate.mu.Unlock()
+	p := t.record.current()
+	return p.emptied, p.Began.Format(time.RFC3339Nano)
 }
 
 // EndListing records that a directory has been read for a sync. The client reads the fingerprint only at the start of
@@ -169,7 +198,7 @@ func (t *Visit) EndListing() error {
 		if err != nil {
 			return err
 		}
-		listed := revisions{}
+		listed := Revisions{}
 		for _, h := range heads {
 			listed[h.Folder] = h.Revision
 		}
@@ -177,7 +206,7 @@ func (t *Visit) EndListing() error {
 			return nil
 		}
 		p.Listed = listed
-		return t.save()
+		return t.saveDurably()
 	})
 }
 
@@ -206,39 +235,42 @@ func (t *Visit) Cookie() (text string, err error) {
 	return text, err
 }
 
-// Taken returns the revision of a folder up to which the client has applied all deletions and edits, or 0 if that is
+// Shown returns the newest revision of a folder that the client was shown before its latest sync. ok is false if that is
 // not known.
-func (t *Visit) Taken(f id.Folder) id.Revision {
+func (t *Visit) Shown(f id.Folder) (_ id.Revision, ok bool) {
 	t.gate.mu.Lock()
 	defer t.gate.mu.Unlock()
+	shown, ok := t.record.current().Earlier[0][f]
+	return shown, ok
+}
+
+// Taken returns the revision of a folder up to which the client has applied all deletions and edits of a kind of
+// entry, or 0 if that is not known.
+func (t *Visit) Taken(f id.Folder, kind entry.Kind) id.Revision {
+	t.gate.mu.Lock()
+	defer t.gate.mu.Unlock()
+	if kind == entry.Dir {
+		return t.record.current().TakenDirectories[f]
+	}
 	return t.record.current().Taken[f]
 }
 
-// NoteEcho records that an upload to p was answered as if it were saved, and that the client should remove it.
-func (t *Visit) NoteEcho(p id.Path) error {
+// NoteEcho records that an upload was answered as if it were saved, and that the client should remove it.
+func (t *Visit) NoteEcho() error {
 	t.gate.mu.Lock()
 	defer t.gate.mu.Unlock()
-	sum := id.Sum([]byte(p))
-	t.record.current().noteEcho(binary.BigEndian.Uint64(sum[:]))
-	return t.save()
-}
-
-// NoteFailure records that p could not be created or listed, for a cause that may pass.
-func (t *Visit) NoteFailure(p id.Path) error {
-	t.gate.mu.Lock()
-	defer t.gate.mu.Unlock()
-	t.record.current().noteFailure(time.Now().UTC(), digest(string(p)))
-	return t.save()
-}
-
-// NoteSuccess records that p has been created or listed.
-func (t *Visit) NoteSuccess(p id.Path) error {
-	t.gate.mu.Lock()
-	defer t.gate.mu.Unlock()
-	owed := t.record.current().Owed
-	if len(owed) == 0 {
+	p := t.record.current()
+	if p.HasEchoed {
 		return nil
 	}
-	delete(owed, digest(string(p)))
+	p.noteEcho(time.Now().UTC())
+	return t.saveDurably()
+}
+
+// NoteFailure records that something could not be created or listed, for a cause that may pass.
+func (t *Visit) NoteFailure() error {
+	t.gate.mu.Lock()
+	defer t.gate.mu.Unlock()
+	t.record.current().noteFailure(time.Now().UTC())
 	return t.save()
 }

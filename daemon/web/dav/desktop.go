@@ -21,10 +21,10 @@ import (
 // Package appgate explains it.
 
 const (
-	// seenCookie names the history that an app has been shown. It gives no access.
-	seenCookie = "lockstep_seen"
-	// seenSeconds is its lifetime. The client keeps only cookies that have one when it quits.
-	seenSeconds = 400 * 24 * 60 * 60
+	// These are the names of the appgate.Cookies. They give no access.
+	savedCookie, sessionCookie = "lockstep_seen", "lockstep_seen_now"
+	// savedSeconds is the lifetime of the first. The client keeps only cookies that have one when it quits.
+	savedSeconds = 400 * 24 * 60 * 60
 )
 
 // engineOf returns the part of a desktop app that has sent a request, or "" for any other client. On a Mac both can have
@@ -48,10 +48,7 @@ func (c *call) runForDesktop(run func() error) error {
 	if engine == "" || !c.isNextcloud() {
 		return run()
 	}
-	var returned string
-	if cookie, err := c.r.Cookie(seenCookie); err == nil {
-		returned = cookie.Value
-	}
+	returned := appgate.Cookies{Saved: cookieValue(c.r, savedCookie), Session: cookieValue(c.r, sessionCookie)}
 	visit, err := c.files.AdmitDesktop(engine, returned)
 	if err != nil {
 		return err
@@ -62,29 +59,22 @@ func (c *call) runForDesktop(run func() error) error {
 	}
 	c.desktop = visit
 	err = run()
-	// The answer has been decided. If the local store fails, the machine reports that by itself.
-	switch subject, mayBeLost := c.pathAtStake(); {
-	case mayBeLost && err == nil:
-		_ = visit.NoteSuccess(subject)
-	case mayBeLost && c.mayPass(err):
-		_ = visit.NoteFailure(subject)
+	if err != nil && c.isFileAtStake() && c.mayPass(err) {
+		_ = visit.NoteFailure() // If the local store fails, the machine reports that by itself.
 	}
 	return err
 }
 
-// pathAtStake returns the path that the desktop client would later delete from its disk if the request failed.
-func (c *call) pathAtStake() (_ id.Path, ok bool) {
-	if strings.HasPrefix(c.root, uploadsRoot) { // Not every chunk says which file it is for.
-		return id.Path(uploadsRoot + c.path.First()), c.r.Method != "PROPFIND"
-	}
+// isFileAtStake reports whether the desktop client may later delete something from its disk if the request fails.
+func (c *call) isFileAtStake() bool {
 	isNewFile := c.r.Method == http.MethodPut && c.r.Header.Get("If-Match") == ""
-	return c.path, isNewFile || c.r.Method == "MKCOL" || c.isSyncListing
+	return isNewFile || c.r.Method == "MKCOL" || c.isSyncListing || strings.HasPrefix(c.root, uploadsRoot)
 }
 
 // mayPass reports whether a failure may be due to the moment, or to a limit or a right that a restore has brought back.
 // A suspended folder gets a new fingerprint by itself when it is resumed.
 func (c *call) mayPass(err error) bool {
-	if errors.Is(err, access.ErrSuspended) {
+	if errors.Is(err, access.ErrSuspended) || errors.Is(err, appgate.ErrRenewed) {
 		return false
 	}
 	status, _ := describe(c.files.Explain(err))
@@ -120,7 +110,16 @@ func (w *cookieWriter) begin() {
 	if err != nil {
 		panic(http.ErrAbortHandler) // The client must not see more than its cookie says.
 	}
-	http.SetCookie(w, &http.Cookie{Name: seenCookie, Value: value, Path: "/", MaxAge: seenSeconds, HttpOnly: true})
+	http.SetCookie(w, &http.Cookie{Name: savedCookie, Value: value, Path: "/", MaxAge: savedSeconds, HttpOnly: true})
+	http.SetCookie(w, &http.Cookie{Name: sessionCookie, Value: value, Path: "/", HttpOnly: true})
+}
+
+func cookieValue(r *http.Request, name string) string {
+	cookie, err := r.Cookie(name)
+	if err != nil {
+		return ""
+	}
+	return cookie.Value
 }
 
 var (
@@ -131,9 +130,15 @@ var (
 // beginListing notes whether a directory is listed for a sync. The first such listing asks for the fingerprint.
 func (c *call) beginListing(q query) error {
 	c.isSyncListing = c.desktop != nil && !q.all && slices.Contains(q.names, etagProperty)
-	if c.isSyncListing && slices.Contains(q.names, fingerprintProperty) {
-		return c.desktop.BeginSync(c.path)
+	if !c.isSyncListing {
+		return nil
 	}
+	if slices.Contains(q.names, fingerprintProperty) {
+		if err := c.files.BeginSync(c.path); err != nil {
+			return err
+		}
+	}
+	c.files.ShowEmptied()
 	return nil
 }
 
@@ -151,11 +156,10 @@ func (c *call) echoedDirectory() (*api.DriveEntry, error) {
 	if c.desktop == nil {
 		return nil, nil
 	}
-	dir, err := c.files.EchoedDirectory(c.path)
-	if dir != nil {
-		dir.ID = c.standInID()
+	if isEcho, err := c.files.IsEchoedDirectory(c.path); err != nil || !isEcho {
+		return nil, err
 	}
-	return dir, err
+	return new(access.StandIn(c.path)), nil
 }
 
 // answerEchoedDirectory answers a MKCOL that is an echo, and reports whether it is one. A file that does have to be
@@ -171,19 +175,12 @@ func (c *call) answerEchoedDirectory() (bool, error) {
 	if err != nil || dir == nil {
 		return false, err
 	}
-	if err := c.desktop.NoteEcho(c.path); err != nil {
+	if err := c.desktop.NoteEcho(); err != nil {
 		return false, err
 	}
 	c.identify(*dir)
 	c.answerWritten(nil)
 	return true, nil
-}
-
-// standInID returns the ID of something that is not stored at the request's path. With the ID of a real entry, the client
-// would see a rename.
-func (c *call) standInID() string {
-	sum := id.Sum([]byte(c.path))
-	return hex.EncodeToString(sum[:16])
 }
 
 // conflictedCopy matches a name that the desktop client gives to its own version of a file. The mark precedes the last
@@ -198,24 +195,31 @@ func originalOf(p id.Path) id.Path {
 	return p
 }
 
+// conflictOf returns what the desktop client says about a conflicted copy. What is missing or invalid is left zero.
+func conflictOf(h http.Header) (conflict access.ConflictedCopy) {
+	conflict.BaseHash, _ = hex.DecodeString(strings.Trim(h.Get("OC-ConflictBaseEtag"), `"`))
+	conflict.ModTime, _ = parseUnixTime(h.Get("X-OC-Mtime"))
+	return conflict
+}
+
 // saveNew saves a file that the desktop client has and the server lacks, unless that is an echo. A conflicted copy
-// is saved at the path of its original, where it becomes one of Lockstep's own conflicts. In both cases the client is told
-// that its path was saved, and removes that in its next sync.
+// is saved at the path of its original, where it becomes one of Lockstep's own conflicts, or the current version if the
+// server had forgotten it. In each case the client is told that its path was saved, and removes that in its next sync.
 //
 // Storing a copy under the client's name would not do. Two computers of one person can choose the same name, and the
 // second then never finishes a sync.
 func (c *call) saveNew(data io.Reader, size int64) error {
 	original := originalOf(c.path)
-	upload, err := c.files.Sift(original, data, size)
+	upload, err := c.files.Sift(original, original != c.path, data, size)
 	defer upload.Close()
 	if err != nil {
 		return err
 	}
 	if upload.IsEcho {
-		if err := c.desktop.NoteEcho(c.path); err != nil {
+		if err := c.desktop.NoteEcho(); err != nil {
 			return err
 		}
-		c.answerSaved(api.DriveEntry{ID: c.standInID(), DriveContent: api.DriveContent{Hash: upload.Hash}}, nil)
+		c.answerSaved(api.DriveEntry{ID: access.StandIn(c.path).ID, DriveContent: api.DriveContent{Hash: upload.Hash}}, nil)
 		return nil
 	}
 	if err := c.checkWritable(); err != nil {
@@ -228,11 +232,15 @@ func (c *call) saveNew(data io.Reader, size int64) error {
 	if original == c.path || occupant == nil {
 		return c.save(nil, upload.Data, size)
 	}
-	saved, err := c.store(original, nil, upload.Data, size)
+	base, err := c.files.BaseOfCopy(original, upload, conflictOf(c.r.Header))
 	if err != nil {
 		return err
 	}
-	saved.ID = c.standInID()
+	saved, err := c.store(original, base, upload.Data, size)
+	if err != nil {
+		return err
+	}
+	saved.ID = access.StandIn(c.path).ID
 	c.answerSaved(saved, nil)
 	return nil
 }

@@ -184,6 +184,9 @@ func TestNewestAppWindow(t *testing.T) {
 // The program's cookie proves the restore, which nothing else remembers.
 func TestNewestAppWindowKeepsItsFilesThroughARestore(t *testing.T) {
 	s := startNewestAppServer(t)
+	lastYear := time.Now().AddDate(-1, 0, 0)
+	must(t, os.Chtimes(treePath(s.node, "plan.txt"), lastYear, lastYear))
+	s.expectWords(0, "wait")
 	w := startNewestAppWindow(s)
 	w.signIn(s)
 	w.click("Synchronize everything.*")
@@ -200,10 +203,9 @@ func TestNewestAppWindowKeepsItsFilesThroughARestore(t *testing.T) {
 	waitAlert(t, s.ctx, s.node, "restore_seen_by_app")
 	w.until("both sides to have the new file and the edit", func() error {
 		files := readTexts(t, s.node.Tree)
-		if len(files) != 3 || files["new.txt"] != "new" || !files.has("ours, edited") {
+		if len(files) != 2 || files["new.txt"] != "new" || files["plan.txt"] != "ours, edited" {
 			return fmt.Errorf("the server has %q", files)
 		}
 		return files.compare("the program", readTexts(t, w.files.path("docs")))
 	})
-	s.expectWords(0, "conflicts", "plan.txt")
 }

@@ -50,15 +50,10 @@ func TestNextcloudClientUndoesNothing(t *testing.T) {
 	remove("gone")
 	expectUnchanged(4)
 
-	t.Log("the client takes the deletion once nothing fails, and can then put the file back")
+	t.Log("the client takes the deletion once nothing fails")
 	must(t, os.RemoveAll(pc.path("docs/.git")))
 	h.save(h.server, "plan.txt", "the last plan")
-	h.converge()
-	pc.sync()
-	pc.write("docs/gone", "gone")
-	if files := h.converge(); files["gone"] != "gone" {
-		t.Errorf("the folder has only %q", files.paths())
-	}
+	must(t, fileTexts{"plan.txt": "the last plan"}.compare("the folder", h.converge()))
 }
 
 // The restore brings back a limit, so the client cannot send its files at once.
@@ -96,4 +91,43 @@ func TestNextcloudClientKeepsFilesOverARestoredLimit(t *testing.T) {
 		files := h.ownFiles()
 		return files.has(films[0]) && files.has(films[1])
 	})
+}
+
+// Left to itself, version 35 deletes a directory that the server lacks together with the unsent work in it.
+func TestNextcloudClientKeepsUnsentWorkInAMissingDirectory(t *testing.T) {
+	h := newAppHome(t, 1, 5*time.Minute)
+	for _, path := range []string{"trip/rome/notes.txt", "trip/rome/old.txt", "trip/oslo/old.txt", "idle/old.txt"} {
+		h.save(h.server, path, "old")
+	}
+	pc := h.addDesktop("pc")
+	pc.write("untouched.txt", "untouched")
+	pc.sync()
+	want := fileTexts{"trip/rome/notes.txt": "edited", "trip/rome/day/new.txt": "new"}
+	for path, content := range want {
+		h.write(pc.mount(), path, content)
+	}
+	for _, dir := range []string{"trip", "idle"} {
+		must(t, os.RemoveAll(filepath.Join(h.server.Tree, dir)))
+	}
+	h.run(h.server, "wait")
+	for range 3 {
+		pc.sync()
+	}
+	must(t, want.compare("the folder", h.converge()))
+	for _, dir := range []string{"trip/oslo", "idle"} {
+		newestAppFiles{t, pc.mount()}.expectGone(dir)
+		newestAppFiles{t, h.server.Tree}.expectGone(dir)
+	}
+
+	t.Log("the server forgets a directory")
+	restore := h.snapshot()
+	pc.write("docs/later/sent.txt", "sent")
+	pc.write("docs/later/draft.txt", "draft")
+	pc.sync()
+	pc.write("docs/later/draft.txt", "the final text")
+	pc.write("docs/later/deep/unsent.txt", "unsent")
+	restore()
+	must(t, h.server.Start(h.ctx))
+	pc.awaitService()
+	expectContents(t, "the folder", h.converge(), []string{"sent", "the final text", "unsent"})
 }

@@ -1,0 +1,94 @@
+package access
+
+import (
+	"context"
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/web/appgate"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Newer desktop clients delete a directory that the server no longer lists together with their user's unsent work in it.
+// So a directory that someone else has deleted is first shown to them as empty. They then delete only the files that they
+// had synced, and upload the others, which makes the directory again.
+
+// maxEmptied limits the deleted directories that one sync is shown. The others are simply missing.
+const maxEmptied = 20_000
+
+// BeginSync is like appgate.Visit.BeginSync, and finds the directories that the sync is to see as empty.
+func (n *Namespace) BeginSync(root id.Path) error {
+	since, err := n.visit.BeginSync(root)
+	if err != nil {
+		return err
+	}
+	emptied := appgate.Emptied{}
+	for _, a := range slices.Concat([]*Access{n.root}, n.mounts) {
+		listed, isKnown := since[a.share.Folder]
+		if !isKnown || a.share.Suspended {
+			continue
+		}
+		err := a.look(func(s *sight) error {
+			backlog{sight: s, app: n.credential, taken: listed}.addDeletedDirectories(emptied, id.Path(a.share.Mount))
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	n.visit.SetEmptied(emptied)
+	return nil
+}
+
+// addDeletedDirectories adds the directories that the app has, and that were deleted in the backlog. mount is where the app
+// has the folder.
+func (b backlog) addDeletedDirectories(emptied appgate.Emptied, mount id.Path) {
+	for revision, i := range b.tree.ChangedSince(b.taken) {
+		x := b.tree.Head(i)
+		if x.Kind != entry.Dir || x.State != entry.Deleted || !b.has(revision) {
+			continue
+		}
+		held := b.versions(i)
+		isKnownToApp := len(held) > 0 && !b.has(held[len(held)-1].Revision)
+		if p := mount.Join(string(b.tree.Path(i))); isKnownToApp && p.Check() == nil {
+			emptied.Add(p)
+		}
+		if len(emptied) >= maxEmptied {
+			return
+		}
+	}
+}
+
+// ShowEmptied makes Stat, List and Version include the directories that BeginSync has found. It is for the listings of a sync.
+func (n *Namespace) ShowEmptied() { n.emptied, n.syncName = n.visit.Emptied() }
+
+// StandIn describes a directory that is shown at p, although none is stored there. With the ID of a real entry, a client
+// would see a rename.
+func StandIn(p id.Path) api.DriveEntry {
+	sum := id.Sum([]byte(p))
+	return api.DriveEntry{ID: hex.EncodeToString(sum[:16]), Name: api.RawPath(p.Base()), Kind: api.DriveDirectory, Mode: rootMode}
+}
+
+// listWithEmptied is List for a directory that has emptied ones below it, or is one.
+func (n *Namespace) listWithEmptied(ctx context.Context, p id.Path, fn func(api.DriveEntry) error) error {
+	isTaken := map[string]bool{} // The client's disk may ignore letter case.
+	err := n.listStored(ctx, p, func(e api.DriveEntry) error {
+		isTaken[strings.ToLower(string(e.Name))] = true
+		return fn(e)
+	})
+	if err != nil && !isNotFound(err) {
+		return err
+	}
+	for _, name := range n.emptied[p] {
+		if isTaken[strings.ToLower(name)] {
+			continue
+		}
+		if err := fn(StandIn(p.Join(name))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
