@@ -375,6 +375,12 @@ func TestDesktopsConflictedCopyKeepsItsBase(t *testing.T) {
 	pc.beginSync()
 	pc.do(201, "PUT", "docs/thesis"+mark, "the final text", "OC-ConflictBaseEtag: "+forgotten, "X-OC-Mtime: 2000")
 	pc.do(201, "PUT", "docs/plan"+mark, "mine", "OC-ConflictBaseEtag: "+edited)
+	pc.beginSync()
+	before := pc.poll()
+	pc.do(201, "PUT", "docs/plan"+mark, "draft", "OC-ConflictBaseEtag: "+edited) // This changes nothing.
+	if pc.poll() == before {
+		t.Error("the client is left with its copy")
+	}
 	pc.beginSync() // Version 3.7 may set aside the old text too, which it has downloaded meanwhile.
 	pc.do(201, "PUT", "docs/thesis"+mark, "draft", "OC-ConflictBaseEtag: "+edited, "X-OC-Mtime: 1000")
 	if got := kim.want(200, "GET", "docs/thesis", "").body; got != "the final text" {

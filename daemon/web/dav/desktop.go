@@ -216,11 +216,7 @@ func (c *call) saveNew(data io.Reader, size int64) error {
 		return err
 	}
 	if upload.IsEcho {
-		if err := c.desktop.NoteEcho(); err != nil {
-			return err
-		}
-		c.answerSaved(api.DriveEntry{ID: access.StandIn(c.path).ID, DriveContent: api.DriveContent{Hash: upload.Hash}}, nil)
-		return nil
+		return c.answerUnstored(upload.Hash)
 	}
 	if err := c.checkWritable(); err != nil {
 		return err
@@ -240,7 +236,15 @@ func (c *call) saveNew(data io.Reader, size int64) error {
 	if err != nil {
 		return err
 	}
-	saved.ID = access.StandIn(c.path).ID
-	c.answerSaved(saved, nil)
+	return c.answerUnstored(saved.Hash)
+}
+
+// answerUnstored tells the client that the request's path has some content, although nothing is stored there. The client is
+// then made to list its directories again, because that of the path may not have changed.
+func (c *call) answerUnstored(content id.Digest) error {
+	if err := c.desktop.NoteEcho(); err != nil {
+		return err
+	}
+	c.answerSaved(api.DriveEntry{ID: access.StandIn(c.path).ID, DriveContent: api.DriveContent{Hash: content}}, nil)
 	return nil
 }
