@@ -243,7 +243,7 @@ func TestDesktopsConflictedCopyIsOneConflict(t *testing.T) {
 	for _, d := range []*desktop{pc, mac, pc} {
 		d.do(201, "PUT", "docs/thesis"+mark+".txt", "the final text")
 	}
-	conflicts := f.conflicts()
+	conflicts := f.conflicts("docs")
 	if len(conflicts) != 1 || conflicts[0].Path != "thesis.txt" {
 		t.Fatalf("the conflicts are %+v", conflicts)
 	}
@@ -363,37 +363,37 @@ func TestDesktopSeesADeletedDirectoryAsEmptyAtFirst(t *testing.T) {
 
 func TestDesktopsConflictedCopyKeepsItsBase(t *testing.T) {
 	f := newAppFixture(t)
-	kim, pc := f.addApp("kim", "pc"), f.addDesktop("pc", true)
+	phone, pc := f.addApp("samira", "phone"), f.addDesktop("pc", true)
 	const mark = "%20(conflicted%20copy%20Samira%202027-01-10%20101500)"
-	pc.do(201, "PUT", "docs/thesis", "draft", "X-OC-Mtime: 1000")
-	edited := pc.do(201, "PUT", "docs/plan", "draft").header.Get("ETag")
+	pc.do(201, "PUT", "thesis", "draft", "X-OC-Mtime: 1000")
+	edited := pc.do(201, "PUT", "plan", "draft").header.Get("ETag")
 	restore := f.snapshot()
-	forgotten := pc.do(204, "PUT", "docs/thesis", "the final text").header.Get("ETag")
+	forgotten := pc.do(204, "PUT", "thesis", "the final text").header.Get("ETag")
 	f.restart(restore)
-	kim.want(204, "PUT", "docs/plan", "theirs")
+	phone.want(204, "PUT", "plan", "theirs")
 
 	pc.beginSync()
-	pc.do(201, "PUT", "docs/thesis"+mark, "the final text", "OC-ConflictBaseEtag: "+forgotten, "X-OC-Mtime: 2000")
-	pc.do(201, "PUT", "docs/plan"+mark, "mine", "OC-ConflictBaseEtag: "+edited)
+	pc.do(201, "PUT", "thesis"+mark, "the final text", "OC-ConflictBaseEtag: "+forgotten, "X-OC-Mtime: 2000")
+	pc.do(201, "PUT", "plan"+mark, "mine", "OC-ConflictBaseEtag: "+edited)
 	pc.beginSync()
 	before := pc.poll()
-	pc.do(201, "PUT", "docs/plan"+mark, "draft", "OC-ConflictBaseEtag: "+edited) // This changes nothing.
+	pc.do(201, "PUT", "plan"+mark, "draft", "OC-ConflictBaseEtag: "+edited) // This changes nothing.
 	if pc.poll() == before {
 		t.Error("the client is left with its copy")
 	}
 	pc.beginSync() // Version 3.7 may set aside the old text too, which it has downloaded meanwhile.
-	pc.do(201, "PUT", "docs/thesis"+mark, "draft", "OC-ConflictBaseEtag: "+edited, "X-OC-Mtime: 1000")
-	if got := kim.want(200, "GET", "docs/thesis", "").body; got != "the final text" {
+	pc.do(201, "PUT", "thesis"+mark, "draft", "OC-ConflictBaseEtag: "+edited, "X-OC-Mtime: 1000")
+	if got := phone.want(200, "GET", "thesis", "").body; got != "the final text" {
 		t.Errorf("the file has %q", got)
 	}
-	conflicts := f.conflicts()
+	conflicts := f.conflicts("samira")
 	if len(conflicts) != 1 || conflicts[0].Path != "plan" || conflicts[0].BaseRevision == 0 {
 		t.Errorf("the conflicts are %+v", conflicts)
 	}
 }
 
-func (f *appFixture) conflicts() (all []api.Conflict) {
-	f.must(api.OpConflicts.Call(f.ctx, f.n.api(), api.ConflictsRequest{}, func(c api.Conflict) error {
+func (f *appFixture) conflicts(folder string) (all []api.Conflict) {
+	f.must(api.OpConflicts.Call(f.ctx, f.n.api(), api.ConflictsRequest{Folder: folder}, func(c api.Conflict) error {
 		all = append(all, c)
 		return nil
 	}))

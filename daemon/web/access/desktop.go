@@ -86,17 +86,24 @@ func (n *Namespace) Sift(p id.Path, isCopy bool, data io.Reader, size int64) (*U
 	if err != nil || !mustRead || size < 0 {
 		return u, err
 	}
-	content, err := u.complete(n.shares.opts.Spool, size)
-	if err != nil {
-		return u, err
+	if err := u.hash(n.shares.opts.Spool, size); err != nil {
+		u.Close()
+		return nil, err
 	}
-	hash := blake3.New()
-	if _, err := io.Copy(hash, io.NewSectionReader(content, 0, size)); err != nil {
-		return u, err
-	}
-	u.Hash = id.Digest(hash.Sum(nil))
 	u.IsEcho = slices.ContainsFunc(held, func(x history.Record) bool { return size == 0 || x.Hash == u.Hash })
 	return u, nil
+}
+
+// hash sets u.Hash.
+func (u *Upload) hash(dir spool.Dir, size int64) error {
+	content, err := u.complete(dir, size)
+	if err != nil {
+		return err
+	}
+	hash := blake3.New()
+	_, err = io.Copy(hash, io.NewSectionReader(content, 0, size))
+	u.Hash = id.Digest(hash.Sum(nil))
+	return err
 }
 
 // complete returns all of the data, and leaves u.Data at its start.

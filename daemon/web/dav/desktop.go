@@ -211,10 +211,10 @@ func conflictOf(h http.Header) (conflict access.ConflictedCopy) {
 func (c *call) saveNew(data io.Reader, size int64) error {
 	original := originalOf(c.path)
 	upload, err := c.files.Sift(original, original != c.path, data, size)
-	defer upload.Close()
 	if err != nil {
 		return err
 	}
+	defer upload.Close()
 	if upload.IsEcho {
 		return c.answerUnstored(upload.Hash)
 	}
