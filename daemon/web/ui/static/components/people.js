@@ -224,8 +224,8 @@ export function RestoredDialog() {
   }
   return html`<${Dialog} title="Was this server restored?" submit="Tell the apps" action=${tell}>
     <p>
-      Files that the server lists but has lost are removed from people’s folders, so that the apps send them again. Their
-      earlier versions stay in history.
+      Files that the server lists but has lost are removed from people’s folders, so that the apps send them again.
+      Their earlier versions stay in history.
     </p>
   <//>`;
 }
