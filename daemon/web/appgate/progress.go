@@ -58,8 +58,10 @@ type progress struct {
 
 	// Failed is when the server has last failed to save or list something during a recovery. Newer clients end their recovery
 	// all the same, and would then delete that. Wait is how long the client may take to try again, or 0 once it has.
-	Failed time.Time     `json:"failed,omitzero"`
-	Wait   time.Duration `json:"wait,omitempty"`
+	// FirstFailed is when Wait was last 0.
+	Failed      time.Time     `json:"failed,omitzero"`
+	FirstFailed time.Time     `json:"first_failed,omitzero"`
+	Wait        time.Duration `json:"wait,omitempty"`
 }
 
 // isOwing reports whether the next sync must have a new fingerprint. That ends only once a sync has had no failure although
@@ -128,8 +130,13 @@ func (p *progress) noteFailure(now time.Time) {
 	if !p.IsRecovering {
 		return
 	}
+	if p.Wait == 0 {
+		p.FirstFailed = now
+	}
 	if isFirstOfSync := p.Failed.Before(p.Began); isFirstOfSync {
-		p.Wait = min(max(retryFactor*p.Wait, firstRetry), lastRetry)
+		// The client's pause grows only once it has sat out the previous one, so quick failures are of different files.
+		longest := firstRetry + retryFactor*min(now.Sub(p.FirstFailed), lastRetry)
+		p.Wait = min(max(retryFactor*p.Wait, firstRetry), longest, lastRetry)
 	}
 	p.Failed = now
 }

@@ -80,6 +80,18 @@ func TestRepeatedEchoesCauseFewerAndFewerRelistings(t *testing.T) {
 
 func TestTheFirstSyncTakesEarlierDeletions(t *testing.T) { newSyncer().wantTaken(t, 1) }
 
+func TestQuickFailuresDoNotProlongARecovery(t *testing.T) {
+	s := newSyncer()
+	for range 5 {
+		s.now = s.now.Add(time.Second)
+		s.begin(s.now, "second", "second")
+		s.noteFailure(s.now)
+	}
+	if s.Wait < firstRetry || s.Wait > 2*firstRetry {
+		t.Errorf("the recovery goes on for %v", s.Wait)
+	}
+}
+
 func TestAFailureRenewsOnlyDuringARecovery(t *testing.T) {
 	s := newSyncer()
 	s.sync("second", "second", 1)
