@@ -115,7 +115,8 @@ func (p *progress) noteEcho(now time.Time) {
 
 // relistIfDue changes the epoch, if the client has strays and it is time for another attempt to have them removed.
 func (p *progress) relistIfDue(now time.Time) {
-	if !p.hasLeftStrays() || now.Before(p.NextAttempt) {
+	isFutile := p.Wait > 0 // The next sync is a recovery again, and removes nothing.
+	if !p.hasLeftStrays() || isFutile || now.Before(p.NextAttempt) {
 		return
 	}
 	p.Relistings++

@@ -80,6 +80,26 @@ func TestRepeatedEchoesCauseFewerAndFewerRelistings(t *testing.T) {
 
 func TestTheFirstSyncTakesEarlierDeletions(t *testing.T) { newSyncer().wantTaken(t, 1) }
 
+func TestStraysAreRemovedAsSoonAsARecoveryEnds(t *testing.T) {
+	s := newSyncer()
+	for range 20 {
+		s.sync("second", "second", 9)
+		s.noteFailure(s.now)
+		s.noteEcho(s.now)
+	}
+	s.now = s.now.Add(2 * lastRetry)
+	s.sync("second", "second", 9)
+	s.noteEcho(s.now)
+	before := s.Relistings
+	if s.isOwing() {
+		t.Fatal("the recovery goes on")
+	}
+	s.relistIfDue(s.now)
+	if s.Relistings == before {
+		t.Error("the client is not made to list again")
+	}
+}
+
 func TestQuickFailuresDoNotProlongARecovery(t *testing.T) {
 	s := newSyncer()
 	for range 5 {
