@@ -29,6 +29,7 @@ func TestWithBackup(t *testing.T) {
 		"onlyCopy":       testOnlyCopy,
 		"takeover":       testTakeover,
 		"ahead":          testAhead,
+		"witness":        testWitness,
 		"superseded":     testSuperseded,
 		"collection":     testCollection,
 		"corruption":     testCorruption,
@@ -189,22 +190,31 @@ func testTakeover(t *testing.T, p *prefix) {
 	p.restore(true).checkReads(first, second)
 }
 
-// A writer whose disk was reverted must not replace the history that it has forgotten.
-func testAhead(t *testing.T, p *prefix) {
-	a := newCluster(t)
+// revert makes a forget a save that its backup has, as if its disk had been restored from an image. It leaves a stopped.
+func revert(t *testing.T, a *machine, p *prefix) (forgotten version) {
+	t.Helper()
 	a.save("file", kib)
 	p.create(a)
 	a.stop()
 	image := a.copyHome()
 	a.start()
-	forgotten := a.save("forgotten", kib)
+	forgotten = a.save("forgotten", kib)
 	a.wait(2)
 	a.stop()
-	before := p.objects()
-
 	must(t, os.Remove(filepath.Join(a.root, forgotten.path)))
 	must(t, os.RemoveAll(a.home))
 	must(t, os.Rename(image, a.home))
+	return forgotten
+}
+
+// A writer whose disk was reverted must not replace the history that it has forgotten. The second member may have
+// voted since, so the writer cannot take that history back either.
+func testAhead(t *testing.T, p *prefix) {
+	a := newCluster(t)
+	a.invite().stop()
+	forgotten := revert(t, a, p)
+	before := p.objects()
+
 	a.start()
 	a.save("diverged", kib)
 	call(a, api.OpGC, api.GCRequest{})
@@ -215,6 +225,23 @@ func testAhead(t *testing.T, p *prefix) {
 
 	p.checkUnchanged(before)
 	p.restore(true).checkReads(forgotten)
+}
+
+// The only machine of a cluster takes the history that it has forgotten back from its backup, and keeps its new saves.
+func testWitness(t *testing.T, p *prefix) {
+	a := newCluster(t)
+	forgotten := revert(t, a, p)
+	diverged := version{path: "diverged", data: []byte("written after the disk was restored")}
+	must(t, os.WriteFile(filepath.Join(a.root, diverged.path), diverged.data, 0o644))
+
+	a.start()
+	eventually(t, func() error { // The node restarts meanwhile, and refuses calls.
+		_, err := os.Stat(filepath.Join(a.root, forgotten.path))
+		return err
+	})
+	diverged.revision = a.wait(2)
+	a.stop()
+	p.restore(true).checkReads(forgotten, diverged)
 }
 
 // A cluster learns from its backup that it was recovered elsewhere.
