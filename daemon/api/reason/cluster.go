@@ -127,8 +127,9 @@ var (
 	ServerAbsent = define2("server_absent", text("server"), at, Message{
 		Text:     "{server:quoted} has been out of reach since {time:date}, and this machine cannot reach {nodes:any}",
 		Singular: "{server:quoted} has been out of reach since {time:date}",
-		Advice:   "this machine may merely be away, and then there is nothing to do",
-		Actions:  do(action.Recover().Called("Carry on without {server:plain}…").If("if {server:quoted} is gone for good")),
+		Advice: "is {server:quoted} broken, lost or stolen? If it is only switched off, or this machine is away, " +
+			"history catches up when they meet again",
+		Actions:  do(action.Recover().Called("Carry on without {server:plain}…").If("if it is gone for good")),
 		SetLater: []string{"nodes"},
 	})
 	RecoveredAlone = define2("recovered_alone", text("why"), at, Message{

@@ -105,10 +105,12 @@ func newAlerts(all api.Problems, reported []uint64) (events []event, next []uint
 func isAlert(p api.Problem) bool { return p.AlertID != 0 }
 
 // isCondition reports whether p is a lasting problem that this machine notifies of. Other machines report their own.
-// What only waits is left out, because it is routine on a laptop.
+// What only waits is left out, because it is routine on a laptop. So is a missing quorum, whatever its severity: after a
+// change of network, the other machines seem to be on for a while. unsentFinder tells of the saves that it holds up.
 func isCondition(p api.Problem) bool {
 	matters := p.Severity.AtLeast(reason.SeverityError) || p.Reason.Topic() != ""
-	return matters && p.Subject.Machine == "" && !isAlert(p)
+	isRoutine := p.Code == reason.NoQuorum.Code()
+	return matters && !isRoutine && p.Subject.Machine == "" && !isAlert(p)
 }
 
 // conditions returns the held deletions and errors of this node. Each path that cannot sync is an event of its own.

@@ -138,6 +138,18 @@ func TestWorkInFreedPlaceIsReported(t *testing.T) {
 	}
 }
 
+// A laptop that changes its network loses the leader before it notices that the other machines are out of reach.
+func TestLostLeaderIsNotReported(t *testing.T) {
+	st := api.Status{Cluster: api.ClusterStatus{Nodes: []api.ClusterMember{{Name: "nas", Role: "voter", Online: true}}}}
+	st.SetProblems(summary.AllProblems(st, time.Now()))
+	if !st.AllProblems.Has(reason.SeverityError) {
+		t.Errorf("the status has only %+v", st.AllProblems)
+	}
+	if got := conditions(st); len(got) > 0 {
+		t.Errorf("got %+v, want no notification", got)
+	}
+}
+
 func TestOnlyErrorsOfThisMachineAreReported(t *testing.T) {
 	backup := func(writer string, cause *reason.Reason) api.Status {
 		return api.Status{Backups: []api.Backup{{Name: "usb", Writer: writer, Cause: cause}}}
