@@ -107,6 +107,10 @@ func TestFullDiskGoesOnAfterPurge(t *testing.T) {
 	saved := a.awaitState(api.BackupCurrent).Saved
 	d.fill()
 	a.save("unstored film", 1024*kib)
+	// A save waits in memory for the next snapshot, so nothing has found the disk full yet.
+	if got := a.status().Backups[0]; got.State == api.BackupCurrent {
+		t.Errorf("the backup passes for current without the last save: %+v", got)
+	}
 	a.tag("upload-now")
 	a.awaitState(api.BackupFailed)
 	a.checkSaysFull(saved)
