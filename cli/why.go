@@ -44,7 +44,10 @@ func runWhy(ctx context.Context, a *app, arg string) error {
 		return err
 	}
 	if a.out.JSON {
-		return output.PrintJSON(a.out.Stdout, w)
+		return output.PrintJSON(a.out.Stdout, struct {
+			api.WhyResult
+			Conflicts []api.Conflict `json:"conflicts,omitempty"`
+		}{w, conflictsAt(ctx, svc, w)})
 	}
 	problems := problemsBehind(ctx, a, svc, w)
 	now := a.env.now()
@@ -92,7 +95,7 @@ func problemsBehind(ctx context.Context, a *app, svc api.Service, w api.WhyResul
 		problems = st.AllProblems
 	}
 	if slices.ContainsFunc(st.Folders, func(f api.FolderStatus) bool { return f.ConflictsOpen > 0 }) {
-		problems = append(problems, conflictsAt(ctx, svc, w)...)
+		problems = append(problems, conflictProblems(w.Folder, conflictsAt(ctx, svc, w))...)
 	}
 	return problems
 }
@@ -100,8 +103,8 @@ func problemsBehind(ctx context.Context, a *app, svc api.Service, w api.WhyResul
 // maxWhyConflicts limits the conflicts that are listed for a directory.
 const maxWhyConflicts = 20
 
-// conflictsAt returns a problem for each open conflict whose file or copy is the path, or is inside it.
-func conflictsAt(ctx context.Context, svc api.Service, w api.WhyResult) (problems api.Problems) {
+// conflictsAt returns the first open conflicts whose file or copy is the path, or is inside it.
+func conflictsAt(ctx context.Context, svc api.Service, w api.WhyResult) []api.Conflict {
 	isHere := func(path string) bool { return path != "" && id.Path(path).Within(id.Path(w.Path)) }
 	var conflicts []api.Conflict
 	err := api.OpConflicts.Call(ctx, svc, api.ConflictsRequest{Folder: w.Folder}, func(c api.Conflict) error {
@@ -111,17 +114,21 @@ func conflictsAt(ctx context.Context, svc api.Service, w api.WhyResult) (problem
 		return nil
 	})
 	if err != nil {
-		return nil
+		return nil // The explanation of the path stands on its own.
 	}
+	return conflicts[:min(len(conflicts), maxWhyConflicts)]
+}
+
+func conflictProblems(folder string, conflicts []api.Conflict) (problems api.Problems) {
 	for _, c := range conflicts {
-		p := api.NewProblem(reason.ConflictsOpen(1), reason.SeverityChoice, api.Subject{Folder: w.Folder})
+		p := api.NewProblem(reason.ConflictsOpen(1), reason.SeverityChoice, api.Subject{Folder: folder})
 		p.Message = "a conflict is open on " + render.Quoted(c.Path)
 		if c.CopyPath != "" {
 			p.Message += ", and the other version is in " + render.Quoted(c.CopyPath)
 		}
 		_, number, _ := strings.Cut(c.ID, "#")
-		p.Actions = []action.Action{action.ShowConflict(w.Folder, number).If("to compare them")}
+		p.Actions = []action.Action{action.ShowConflict(folder, number).If("to compare them")}
 		problems = append(problems, p)
 	}
-	return problems[:min(len(problems), maxWhyConflicts)]
+	return problems
 }

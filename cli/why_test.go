@@ -53,6 +53,12 @@ func TestWhyTellsOnlyOfProblemsThatConcernThePath(t *testing.T) {
 		if got := w.run(t, 0, "why", path); !strings.Contains(got, "a conflict is open") || !strings.Contains(got, "docs#7") {
 			t.Errorf("%s: %s", path, got)
 		}
+		if got := w.run(t, 0, "why", path, "--json"); !strings.Contains(got, `"conflicts":[{"id":"docs#7"`) {
+			t.Errorf("%s in JSON: %s", path, got)
+		}
+	}
+	if got := w.run(t, 0, "why", "docs:d/plans", "--json"); strings.Contains(got, "conflicts") {
+		t.Errorf("an unrelated path in JSON: %s", got)
 	}
 	step = "queued"
 	if got := w.run(t, 0, "why", "docs:d/plans"); got != "docs:d/plans  the change is queued\n" {
