@@ -41,6 +41,7 @@ var addedByCommands = map[string][]string{
 	// The user has to supply or agree to these.
 	"device/add":   {"folders"},
 	"node/set":     {"addresses"},
+	"public/on":    {"cert", "key"},
 	"share/accept": {"send_existing"},
 }
 
@@ -159,6 +160,20 @@ func TestShellActionsNameRealCommands(t *testing.T) {
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestBrowsersAreShownNoFlags(t *testing.T) {
+	t.Parallel()
+	flag := regexp.MustCompile(` --?[a-zA-Z]`)
+	for _, code := range reason.Codes() {
+		m, _ := code.Message()
+		for _, a := range m.Actions {
+			showsCommand := a.Op == "" && a.Label == ""
+			if showsCommand && flag.MatchString(a.Command) {
+				t.Errorf("%s: a browser would show `%s`", code, a.Command)
+			}
+		}
 	}
 }
 

@@ -190,7 +190,7 @@ func warnIfWithheld(ctx context.Context, out *output.Printer, spec mount.Spec) {
 	request := api.TreeRequest{Target: api.Target{Folder: spec.Folder}, Rev: api.Rev{Kind: api.RevHead}, OnlyWithheld: true}
 	_ = api.OpTree.Call(ctx, spec.Service, request, func(item api.TreeItem) error { // The mount works without its warning.
 		if item.Info != nil && item.Info.Notice != "" {
-			fmt.Fprintln(out.Stderr, output.Printable(item.Info.Notice))
+			fmt.Fprintln(out.Stderr, output.Printable(render.WithCommands(item.Info.Notice, item.Info.Actions)))
 		}
 		return nil
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
 func newVerifyCommand(a *app) *cobra.Command {
@@ -160,8 +161,8 @@ func verifyText(p api.VerifyProblem, colour bool) string {
 	}
 	var sb strings.Builder
 	output.Wrap(&sb, word, 9, problemSubject(p)+": "+output.OneLine(p.Message))
-	if p.Note != "" {
-		output.Wrap(&sb, strings.Repeat(" ", 9)+"-> ", 12, output.OneLine(p.Note))
+	if note := render.WithCommands(p.Note, p.Actions); note != "" {
+		output.Wrap(&sb, strings.Repeat(" ", 9)+"-> ", 12, output.OneLine(note))
 	}
 	return sb.String()
 }

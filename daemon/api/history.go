@@ -197,6 +197,8 @@ type TreeInfo struct {
 	// Notice is set if a different revision was used than the one requested, for example
 	// because that one was pruned.
 	Notice string `json:"notice,omitempty"`
+	// Actions go with Notice.
+	Actions []action.Action `json:"actions,omitempty"`
 	// Lease identifies the requested lease. Pass it in CatRequest.
 	Lease string `json:"lease,omitempty"`
 }

@@ -33,7 +33,7 @@ type Subject struct {
 	// Machine is set if the problem is on another one.
 	Machine string `json:"machine,omitempty"`
 	Backup  string `json:"backup,omitempty"`
-	// Topic is set for the problems that a page may sum up, because there can be one for each folder or device.
+	// Topic is set for the problems that a page has a place for.
 	Topic Topic `json:"topic,omitempty"`
 }
 
@@ -44,8 +44,14 @@ type Topic string
 const (
 	// TopicBackups is about files that are in no backup.
 	TopicBackups Topic = "backups"
-	// TopicSuspension is about access that a recovery or a removal has suspended.
+	// TopicLostBackup is about a backup that has stopped, because the machine that made it is lost.
+	TopicLostBackup Topic = "lost_backup"
+	// TopicSuspension is about shares and devices that a recovery or a removal has suspended, apart from people's.
 	TopicSuspension Topic = "suspension"
+	// TopicPeople is about what keeps people from their files.
+	TopicPeople Topic = "people"
+	// TopicSite is about how this machine serves links and WebDAV.
+	TopicSite Topic = "site"
 )
 
 // NewProblem puts a reason into words.

@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
+)
 
 // OpVerify emits progress and problems.
 var OpVerify = stream[VerifyRequest, VerifyItem, VerifyResult](Operation{
@@ -54,6 +58,8 @@ type VerifyProblem struct {
 	// Repaired is true if the problem was fixed. Note says how, or why it was not.
 	Repaired bool   `json:"repaired"`
 	Note     string `json:"note,omitempty"`
+	// Actions follow Note.
+	Actions []action.Action `json:"actions,omitempty"`
 }
 
 // VerifyResult counts what was checked.

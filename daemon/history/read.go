@@ -97,7 +97,7 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 	if p != "" && info.Files+info.Dirs+info.Symlinks == 0 {
 		return s.resolver.NotExistError(v, f, p, c.Revision)
 	}
-	info.Notice = revisions.NotePurged(info.Notice, purged, s.hasCheckpoints)
+	info.Notice, info.Actions = revisions.NotePurged(info.Notice, purged, s.hasCheckpoints)
 	if leftOut := withheldNotice(withheld); leftOut != "" {
 		info.Notice = revisions.JoinNotices(info.Notice, leftOut)
 	}

@@ -1,15 +1,19 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
+
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/history/linkroot"
+	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -19,6 +23,9 @@ import (
 // addGuests lists each folder's guests and logins in st. It also adds a notice for the shares that need their owner's
 // attention, because they are suspended or have nearly used up their quota.
 func addGuests(st *api.Status, shares []cluster.NamedShare, now time.Time) {
+	if notice := peopleNotice(shares, now); notice != nil {
+		st.NoticeReasons = append(st.NoticeReasons, notice)
+	}
 	st.NoticeReasons = append(st.NoticeReasons, suspensionNotices(shares, now)...)
 	guests := make(map[string][]string)
 	for _, share := range shares {
@@ -54,13 +61,51 @@ func unservedNotices(
 	return []*reason.Reason{reason.DevicesUnserved()}, nil
 }
 
-// suspensionNotices returns the notices that tell the owner how to resume suspended shares: one for each suspended
-// device, followed by one that counts all other suspended shares.
+// peopleNotice names the people who are locked out, or else those of whom anything is suspended. It is one notice,
+// because a household can have dozens of folders, devices and links. It is nil if nothing of theirs is suspended.
+func peopleNotice(shares []cluster.NamedShare, now time.Time) *reason.Reason {
+	hasSuspended := make(map[command.ShareID]bool)
+	deviceStates := make(map[command.ShareID][]meta.ShareState)
+	for _, share := range shares {
+		if share.State(now) == meta.ShareSuspended && !share.Replaced { // See replacementNotices.
+			hasSuspended[share.Person] = true
+		}
+		if share.Kind.IsCredential() {
+			deviceStates[share.Person] = append(deviceStates[share.Person], share.State(now))
+		}
+	}
+	var affected, lockedOut []string
+	for _, person := range shares {
+		if !person.IsPerson() || !hasSuspended[person.ID] {
+			continue
+		}
+		name := person.Name
+		if sharename.Check(person.Label) == nil { // A compromised member could have stored any text.
+			name = cmp.Or(person.Label, name)
+		}
+		affected = append(affected, name)
+		devices := deviceStates[person.ID]
+		hasOnlySuspendedDevices := slices.Contains(devices, meta.ShareSuspended) && !slices.Contains(devices, meta.ShareActive)
+		if person.State(now) == meta.ShareSuspended || hasOnlySuspendedDevices {
+			lockedOut = append(lockedOut, name)
+		}
+	}
+	switch {
+	case len(lockedOut) > 0:
+		return reason.PeopleLockedOut(english.WordSeries(lockedOut, "and"))
+	case len(affected) > 0:
+		return reason.PeopleSuspended(english.WordSeries(affected, "and"))
+	}
+	return nil
+}
+
+// suspensionNotices returns the notices that tell the owner how to resume suspended shares that are not people's: one
+// for each suspended device, followed by one that counts all other suspended shares.
 func suspensionNotices(shares []cluster.NamedShare, now time.Time) (notices []*reason.Reason) {
 	var others *reason.Reason
 	countedDevices := make(map[command.ShareID]bool)
 	for _, share := range shares {
-		if share.State(now) != meta.ShareSuspended {
+		if share.State(now) != meta.ShareSuspended || share.IsPersonal() {
 			continue
 		}
 		// A device has one share for each of its folders, and one command resumes them all, so report each device once.

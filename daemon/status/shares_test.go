@@ -85,3 +85,37 @@ func TestEachSuspendedDeviceGetsItsCommand(t *testing.T) {
 		}
 	}
 }
+
+func TestPeopleShareOneNotice(t *testing.T) {
+	ofSam := meta.Personal{Person: command.ShareID{1}}
+	share := func(kind command.ShareKind, suspended bool) cluster.NamedShare {
+		s := meta.Share{Name: "sam", Label: "Sam", Kind: kind, Guest: id.Node{1}, Suspended: suspended, Personal: ofSam}
+		if kind == command.SharePerson {
+			s.ID = ofSam.Person
+		}
+		return cluster.NamedShare{Share: s, FolderName: "sam"}
+	}
+	sam, pausedSam := share(command.SharePerson, false), share(command.SharePerson, true)
+	phone, pausedPhone := share(command.ShareBrowser, false), share(command.ShareBrowser, true)
+	const lockedOut, paused = "Sam cannot reach their files", "some folders, devices or links of Sam are paused"
+	for _, c := range []struct {
+		shares []cluster.NamedShare
+		want   []string
+	}{
+		{[]cluster.NamedShare{sam, phone}, nil},
+		{[]cluster.NamedShare{pausedSam, phone}, []string{lockedOut}},
+		{[]cluster.NamedShare{sam, pausedPhone, pausedPhone}, []string{lockedOut}},
+		{[]cluster.NamedShare{sam, phone, pausedPhone}, []string{paused}},
+		{[]cluster.NamedShare{sam, phone, share(command.ShareLink, true)}, []string{paused}},
+	} {
+		var st api.Status
+		addGuests(&st, c.shares, time.Now())
+		var got []string
+		for _, r := range st.NoticeReasons {
+			got = append(got, render.Message(r))
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("got %q, want %q for %+v", got, c.want, c.shares)
+		}
+	}
+}

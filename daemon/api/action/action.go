@@ -22,7 +22,7 @@ type Action struct {
 	// Op names an api.Operation, and Args are its arguments. Op is empty in the results of Shell and TerminalAdvice.
 	Op   string `json:"op,omitempty"`
 	Args Args   `json:"args,omitempty"`
-	// Label is the text of a button.
+	// Label is the text of a button. Without Op, it says in plain words what Command does.
 	Label string `json:"label,omitempty"`
 	// Page names one of the web interface, if Op does not tell which.
 	Page string `json:"page,omitempty"`
@@ -42,7 +42,8 @@ type Action struct {
 }
 
 // Shell returns an action that only a terminal can do, such as a change of the firewall. The administrator's browser shows
-// the command. The format is that of shell.Commandf, with only the verb %s.
+// the command, or the words given to Called in its place, which a command with flags must have. The format is that of
+// shell.Commandf, with only the verb %s.
 func Shell(format string, values ...string) Action {
 	return (&kind{pattern: strings.ReplaceAll(format, "%s", "{}")}).make(values...)
 }

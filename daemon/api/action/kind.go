@@ -118,6 +118,8 @@ func (a *Action) take(match []string, value string) string {
 		a.set(field, Args{"kind": "number", "number": number, "text": value})
 	case field == "rev": // It has no kind, because the number 0 would be the empty folder.
 		a.set(field, Args{"text": value})
+	case field == "remove": // a list of folders
+		a.set(field, []string{value})
 	case isPath && !utf8.ValidString(value):
 		a.set(field, Args{"b64": []byte(value)}) // See api.RawPath.
 	case !isNumber:

@@ -184,7 +184,7 @@ var (
 	FolderGiven = define2("folder_given", folder, text("person"), Message{
 		Severity: SeverityInfo,
 		Text:     "{author} gave {person:quoted} access to the folder {folder} {when}",
-		Actions:  do(action.Shell("lockstep person set %s --remove %s", "{person}", "{folder}").If("to take it away")),
+		Actions:  do(action.TakeFolder("{person}", "{folder}").If("to take it away")),
 	})
 	// count: logins and links. share: the name of the last.
 	AccessAdded = define3("access_added", folder, text("share"), count, Message{

@@ -78,7 +78,7 @@ var (
 	})
 	WebDAVBadCertificate = define1("webdav_bad_certificate", failure, Message{
 		Text:    "links and WebDAV cannot be served, because the certificate cannot be used ({error})",
-		Actions: do(action.Shell("lockstep public on HOST --cert FILE --key FILE").If("to name its files again")),
+		Actions: do(action.ServeWithCertificate().If("to name its files again")),
 	})
 	WebDAVCertificateExpired = define2("webdav_certificate_expired", path, at, Message{
 		Text:   "the certificate for links and WebDAV expired on {time:date}",

@@ -123,7 +123,7 @@ var (
 		Severity: SeverityError,
 		Text:     "the name leads to the relay, but port 443 of {address} does not answer",
 		Advice:   "start the relay on port 443, and allow that port in its firewall",
-		Actions:  do(action.Shell("lockstep relay serve --listen :443").At("on the relay")),
+		Actions:  do(action.Shell("lockstep relay serve --listen :443").Called("have Lockstep listen on port 443").At("on the relay")),
 	})
 	LocalNameWrong = define1("local_name_wrong", text("address"), Message{
 		Text:   "on this network, the name has the private address {address}, where port 443 does not lead to Lockstep",
@@ -210,9 +210,10 @@ func redirectCommands() []action.Action {
 	case "linux":
 		return do(
 			action.Shell("sudo iptables -t nat -A PREROUTING -d %s -p tcp --dport 443 -j DNAT --to %s:%s",
-				"{address}", "{address}", "{count}").If("to redirect it until the next restart"),
+				"{address}", "{address}", "{count}").Called("have the firewall pass visitors from port 443 to port {count:plain}").
+				If("to redirect it until the next restart"),
 			action.Shell("sudo iptables -t nat -A OUTPUT -d %s -p tcp --dport 443 -j DNAT --to %s:%s",
-				"{address}", "{address}", "{count}").If("then"),
+				"{address}", "{address}", "{count}").Called("do the same for connections that start").If("then"),
 		)
 	case "windows":
 		return do(action.Shell("netsh interface portproxy add v4tov4 listenport=443 connectaddress=%s connectport=%s",

@@ -56,8 +56,27 @@ var (
 	})
 )
 
+const whyPeopleArePaused = "after a recovery, a machine's removal or a lost device, access is paused in case a thief has added it"
+
+// resumePeople leads to the lists that say who added each folder and device. Nothing should be resumed without that.
+var resumePeople = do(
+	action.ShowPeople().Called("Go to People"),
+	action.ShowDevices().If("for their devices").OnlyInTerminal(),
+	action.TerminalAdvice("for their links, see `lockstep share ls`"),
+)
+
 // Notices for the owner of a shared folder.
 var (
+	PeopleLockedOut = define1("people_locked_out", text("people"), Message{
+		Text:    "{people:plain} cannot reach their files",
+		Advice:  whyPeopleArePaused,
+		Actions: resumePeople,
+	})
+	PeopleSuspended = define1("people_suspended", text("people"), Message{
+		Text:    "some folders, devices or links of {people:plain} are paused",
+		Advice:  whyPeopleArePaused,
+		Actions: resumePeople,
+	})
 	// folder: one of the device's. count: always 1.
 	DeviceSuspended = define3("device_suspended", folder, text("share"), unworded(count), Message{
 		Text:    "the device {share:quoted} is suspended because of a recovery, or the removal of a machine or device",
@@ -67,7 +86,7 @@ var (
 	SharesSuspended = define2("shares_suspended", folder, text("share"), Message{
 		Text:     "{count} shares are suspended because of a recovery, or the removal of a machine or device",
 		Singular: "the share of {folder} with {share:quoted} is suspended because of a recovery, or the removal of a machine or device",
-		Actions:  do(action.ShowShares("{folder}"), action.ResumeShare("{folder}", "{share}").If("if you still want it")),
+		Actions:  do(action.ShowShares("{folder}").Called("Review shares"), action.ResumeShare("{folder}", "{share}").If("if you still want it")),
 		SetLater: []string{"count"},
 	})
 	ShareReplaced = define3("share_replaced", folder, path, text("share"), Message{

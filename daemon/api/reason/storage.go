@@ -128,7 +128,7 @@ var (
 	})
 	GCBlocked = define1("gc_blocked", cause, Message{
 		Text:    "{cause}; no space can be freed until then",
-		Actions: do(action.Shell("lockstep history gc --accept-loss").If("to give them up")),
+		Actions: do(action.AcceptLoss().If("if no machine has them")),
 	})
 	DiskError = define2("disk_error", text("error"), at, Message{
 		Topic:  TopicFault,
@@ -232,15 +232,16 @@ var (
 	BackupAhead = define("remote_ahead", Message{
 		Text: "the backup has history that this cluster lacks",
 		Actions: do(
-			action.Shell("lockstep --home ~/rescue-home backup recover LOCATION --read-only --to ~/Rescued").If("to get its files into ~/Rescued"),
+			action.Shell("lockstep --home ~/rescue-home backup recover LOCATION --read-only --to ~/Rescued").
+				Called("use the command that Lockstep's status prints in a terminal").If("to get its files into ~/Rescued"),
 			action.AddBackup().If("to have a backup again, in a new location"),
 		),
 	})
 	BackupWriterLost = define2("remote_writer_lost", node, text("backup"), Message{
 		Text:   "the backup {backup:plain} has stopped, because its settings were lost with {node}",
-		Advice: "continue it on the machine that has its disk or stays on",
+		Advice: "continue it on the machine that has its disk or stays on, by adding it there with the same name, location and recovery key",
 		Actions: do(
-			action.AddBackup("{backup}").If("if that is this one").Called("Reconnect"),
+			action.AddBackup("{backup}").If("if that is this one").Called("Reconnect {backup:plain}"),
 			action.RemoveBackup("{backup}").If("to give it up"),
 		),
 	})

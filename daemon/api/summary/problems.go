@@ -83,6 +83,10 @@ func topicOf(r *reason.Reason) api.Topic {
 		return api.TopicBackups
 	case r.Is(reason.DeviceSuspended, reason.SharesSuspended):
 		return api.TopicSuspension
+	case r.Is(reason.PeopleLockedOut, reason.PeopleSuspended, reason.DevicesUnserved):
+		return api.TopicPeople
+	case r.Is(reason.BackupWriterLost):
+		return api.TopicLostBackup
 	}
 	return ""
 }
@@ -108,7 +112,9 @@ func (c *collector) addMachine() {
 		c.add(c.failure(r))
 	}
 	if node.Public != nil && node.Public.Problem != nil {
-		c.add(c.failure(node.Public.Problem))
+		p := c.failure(node.Public.Problem)
+		p.Subject.Topic = api.TopicSite
+		c.add(p)
 	}
 	if c.st.Scrub.Problems > 0 {
 		c.add(c.failure(reason.Corruption(c.st.Scrub.Problems)))

@@ -78,7 +78,7 @@ func Run(ctx context.Context, src api.Service, req api.TreeRequest, opts Options
 // open resolves the destination, creates any missing directories and opens the root under which
 // everything is written.
 func (w *restorer) open(info api.TreeInfo) error {
-	w.opts.Notice(info.Notice)
+	w.opts.Notice(render.WithCommands(info.Notice, info.Actions))
 	wd := w.opts.WorkDir
 	dest := w.opts.Dest
 	if !filepath.IsAbs(dest) {

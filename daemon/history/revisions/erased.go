@@ -16,16 +16,17 @@ func PurgedError(folder string, x meta.Version) error {
 		api.DisplayPath(x.Path), x.Revision)
 }
 
-// NotePurged adds the number of skipped files to a notice, and that a checkpoint may still have them.
-func NotePurged(notice string, files int, hasCheckpoints func() bool) string {
+// NotePurged adds the number of skipped files to a notice, and that a checkpoint may still have them. It also returns
+// the actions that go with that.
+func NotePurged(notice string, files int, hasCheckpoints func() bool) (string, []action.Action) {
 	if files == 0 {
-		return notice
+		return notice, nil
 	}
 	notice = JoinNotices(notice, fmt.Sprintf("files skipped because their content was purged: %d", files))
-	if hasCheckpoints() {
-		notice = JoinNotices(notice, "this machine may still have them in a checkpoint")
+	if !hasCheckpoints() {
+		return notice, nil
 	}
-	return notice
+	return JoinNotices(notice, "this machine may still have them in a checkpoint"), []action.Action{action.ShowCheckpoints()}
 }
 
 // PointToCheckpoints adds to err that a checkpoint may have what the current history lacks, if that is so.

@@ -81,7 +81,7 @@ func (s *Service) rollback(
 		return res, err
 	}
 	res.Purged = purged
-	res.Notice = revisions.NotePurged(res.Notice, purged, s.hasCheckpoints)
+	res.Notice, res.Actions = revisions.NotePurged(res.Notice, purged, s.hasCheckpoints)
 	changes := func(fn func(folder.Edit) error) error {
 		return rollbackEdits(folderView, p, source, target.Revision, head.Revision, fn)
 	}
@@ -235,7 +235,7 @@ func (s *Service) rollBackLocally(
 	res.Revision, err = s.editLocally(ctx, e, f.ID, edits)
 	if e.Inspect().HeldDeletes() > 0 {
 		res.Notice = revisions.JoinNotices(res.Notice, deletionsHeld)
-		res.Actions = approval(f)
+		res.Actions = append(res.Actions, approval(f)...)
 	}
 	return err
 }

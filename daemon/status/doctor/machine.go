@@ -18,7 +18,7 @@ func checkSettings(f Facts) []api.Finding {
 		return []api.Finding{problem("%v", f.Home.Settings).WithFix("",
 			action.Shell("lockstep config set KEY VALUE").If("to correct that line"),
 			action.Shell("lockstep config unset KEY").If("to remove it"),
-			action.Shell("lockstep config --sample").If("for a list of the keys"),
+			action.Shell("lockstep config --sample").If("for a list of the keys").OnlyInTerminal(),
 		)}
 	}
 	return []api.Finding{ok("config.toml is valid or absent")}
@@ -89,7 +89,7 @@ func checkDaemon(f Facts) []api.Finding {
 	}
 	start := []action.Action{action.Shell("lockstep up")}
 	if f.OS == "linux" {
-		start = append(start, action.Shell("systemctl --user start lockstep").If("or, if you use the service"))
+		start = append(start, action.Shell("systemctl --user start lockstep").Called("start it").If("or, if you use the service"))
 	}
 	stopped := problem("the daemon is not running, so nothing is synced and some checks were skipped")
 	return []api.Finding{stopped.WithFix("start it", start...)}
@@ -181,6 +181,7 @@ func withSysctlFix(f api.Finding, key string, n int) api.Finding {
 	setting := shell.Commandf("echo fs.inotify.%s=%d", key, n)
 	save := shell.Commandf("sudo tee /etc/sysctl.d/90-lockstep-%s.conf", key)
 	raise := action.Action{Command: fmt.Sprintf("%s | %s && sudo sysctl --system", setting, save)}
+	raise = raise.Called("use the command that Lockstep's doctor prints in a terminal")
 	return f.WithFix("raise the limit to "+count(n), raise)
 }
 

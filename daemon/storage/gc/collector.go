@@ -240,7 +240,7 @@ func (c *Collector) freeSpace(
 	}
 	return res, api.Failf("nothing can be freed: the chunk list of %s is missing on this machine, so the chunks in use cannot be determined", versions).
 		WithHint("it will be repaired automatically from any member that has it (%s)", c.repairer.PeerSummary()).
-		WithActions(action.Shell("lockstep history gc --accept-loss").If("if none does"))
+		WithActions(action.AcceptLoss().If("if none does"))
 }
 
 // collect frees unreferenced chunks. lost lists the missing manifest nodes that prevented the

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -35,7 +36,11 @@ func (v *verification) checkHistory(ctx context.Context, f meta.Folder) (err err
 		if note == "" {
 			note = v.repairHistory(ctx)
 		}
-		return v.report(api.VerifyProblem{Part: api.PartHistory, Folder: f.Name, Revision: uint64(c.Revision), Message: c.Fault, Note: note})
+		p := api.VerifyProblem{Part: api.PartHistory, Folder: f.Name, Revision: uint64(c.Revision), Message: c.Fault, Note: note}
+		if !v.repair {
+			p.Actions = []action.Action{action.Repair().If("to repair it")}
+		}
+		return v.report(p)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/integrity"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -268,6 +269,7 @@ func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
 			p.Path, p.PathB64 = api.EncodePath(string(d.Path))
 			if d.MaybeEdited {
 				p.Message = "it is corrupt, or was edited without changing its size and time; touch it to sync it, or restore it from history"
+				p.Actions = []action.Action{action.TerminalAdvice("to replace it, use `lockstep restore --force`")}
 			}
 			switch {
 			case p.Repaired && d.MovedTo != "":

@@ -28,7 +28,7 @@ func TestBrowserHomeIsCalmAfterRecovery(t *testing.T) {
 	u.audit("home-recovered")
 	u.expectBanners(1)
 	lockstep(t, u.ctx, u.laptop, 0, "backup", "add", backup.Name, backup.URL, "--key-file", keyFile)
-	u.see("Access is suspended for 2 shares")
+	u.see("2 shares are suspended")
 	u.expectBanners(1)
 	u.click("Activity")
 	u.see("recovery left out")

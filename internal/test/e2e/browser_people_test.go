@@ -166,7 +166,7 @@ func TestBrowserLetsAPersonInAgain(t *testing.T) {
 	phone.see("Your access is paused")
 	u.click("Home")
 	u.see("Sam cannot reach their files")
-	u.seeNo("Access is suspended")
+	u.seeNo("suspended because of")
 	u.audit("people-locked-home")
 	u.click("Go to People")
 	u.see("Let Sam in again")

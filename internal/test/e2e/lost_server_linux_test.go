@@ -64,7 +64,7 @@ func passDayWithoutServer(t *testing.T, ctx context.Context, n *harness.Node) {
 	must(t, err)
 	must(t, errors.Join(db.SetNote(cluster.AbsenceNote, note, true), db.Close()))
 	must(t, n.Start(ctx))
-	waitNotice(t, ctx, n, "may merely be away")
+	waitNotice(t, ctx, n, "broken, lost or stolen?")
 }
 
 // recoverOnTerminal runs `recover` with the answers to its questions, and returns what it showed on one line.
@@ -523,7 +523,7 @@ func TestBrowserLostServer(t *testing.T) {
 	lockstep(t, u.ctx, u.desktop, 0, "share", "link", folderName, "--name", "granny")
 	key := loseServerWithBackup(t, u.ctx, u.cluster, r)
 	u.signIn(u.laptop)
-	u.see("may merely be away")
+	u.see("broken, lost or stolen?")
 	u.see("from a backup: Join again…")
 	u.click("Carry on without desktop…")
 	u.fill("If desktop is gone for good, type its name", "desktop")
@@ -536,7 +536,7 @@ func TestBrowserLostServer(t *testing.T) {
 	u.audit("recovered")
 	u.click("Reconnect backup", "Cancel")
 	u.until("the checklist with its own button, which Home has too",
-		`() => document.querySelector("dialog [aria-label='Reconnect backup']") !== null`)
+		`() => [...document.querySelectorAll("dialog button")].some((b) => b.innerText === "Reconnect backup")`)
 
 	// Reconnecting never starts a new backup.
 	_, err := api.OpBackupReconnect.Call(u.ctx, u.laptop.Client(), r)

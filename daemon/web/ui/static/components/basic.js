@@ -35,10 +35,10 @@ export const Sentence = ({ text }) => (text ? asSentence(text) : null);
 
 /**
  * Actions shows what the daemon suggests. Only the administrator can do any of it.
- * @param {{actions?: Api.Action[] | null}} props
+ * @param {{actions?: Api.Action[] | null, next?: () => void}} props
  */
-export const Actions = ({ actions }) =>
-  admin.value && actions ? html`<${admin.value.Suggestions} actions=${actions} />` : null;
+export const Actions = ({ actions, next }) =>
+  admin.value && actions ? html`<${admin.value.Suggestions} actions=${actions} next=${next} />` : null;
 
 /** @param {{title: string, badge?: Children, subtitle?: Children, children?: Children}} props */
 export function PageHeader({ title, badge, subtitle, children }) {
@@ -88,14 +88,14 @@ export function Notice({ tone = "info", role, actions, children }) {
 /**
  * Explained is the banner of a problem or a warning. title precedes its message, and buttons go beside it.
  * @param {Pick<Failure, "message" | "hint" | "actions" | "paths"> &
- *   {tone?: string, title?: string, buttons?: Children}} props
+ *   {tone?: string, title?: string, buttons?: Children, next?: () => void}} props
  */
-export function Explained({ tone = "warn", title, message, hint, actions, paths, buttons }) {
+export function Explained({ tone = "warn", title, message, hint, actions, paths, buttons, next }) {
   return html`<${Notice} tone=${tone} actions=${buttons}>
     <strong>${title}<${Sentence} text=${message} /></strong>
     ${hint && html`<p><${Sentence} text=${hint} /></p>`}
     <${PathReasons} paths=${paths} />
-    <${Actions} actions=${actions} />
+    <${Actions} actions=${actions} next=${next} />
   <//>`;
 }
 

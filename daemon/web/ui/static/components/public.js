@@ -7,6 +7,7 @@ import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Actions, Card, Checkbox, ErrorNotice, Field, Loaded, Notice, Sentence, Warning } from "./basic.js";
 import { Command } from "./command.js";
+import { Problems, problemsAbout } from "./problems.js";
 import { otherServer, StaysOnField } from "./server.js";
 
 /** @import { Status } from "../lib/status.js" */
@@ -95,15 +96,16 @@ export function PublicCard({ status }) {
   const isOff = data && !best && !site;
   return html`<${Card} title="Links and WebDAV" actions=${actions}>
     <div class="stack padded">
-      ${site && html`<${SiteState} ...${site} />`} ${best && best.url !== site?.url && html`<${Serving} ...${data} />`}
+      ${site && html`<${SiteState} ...${site} status=${status} />`}
+      ${best && best.url !== site?.url && html`<${Serving} ...${data} />`}
       ${isOff && html`<p class="muted">Nobody can open links yet. Turn them on at a machine that stays on.</p>`}
     </div>
   <//>`;
 }
 
-/** @param {Api.PublicStatus} props */
-function SiteState({ mode, message, actions, problem, notice, fingerprint, expires, relayed, caa, listen }) {
-  const state = html`<${Sentence} text=${message} />`;
+/** @param {Api.PublicStatus & {status: Status}} props */
+function SiteState({ status, mode, message, problem, notice, fingerprint, expires, relayed, caa, listen }) {
+  const problems = problemsAbout(status, "site");
   const selfSigned = html`<p>
       Browsers will warn that the connection is not private, because this machine has signed its own certificate. Open
       the warning's details, check that it has this SHA-256 fingerprint, and continue.
@@ -114,7 +116,7 @@ function SiteState({ mode, message, actions, problem, notice, fingerprint, expir
   const record = html`<p>To keep others from getting a certificate, add this record at your DNS provider:</p>
     <${Command} text=${caa} />`;
   return [
-    problem ? html`<${Notice} tone="warn">${state}<${Actions} actions=${actions} /><//>` : html`<p>${state}</p>`,
+    problems.length > 0 ? html`<${Problems} problems=${problems} />` : html`<p><${Sentence} text=${message} /></p>`,
     html`<${Warning} text=${notice} />`,
     mode === "lan" && fingerprint && selfSigned,
     mode === "internet" && !problem && html`<p class="muted">${validity}</p>`,
@@ -213,7 +215,7 @@ export function PublicDialog({ next, onClose, atHome, formerURL, purpose = "link
       submit=${next && "Continue"}
       action=${proceed}
     >
-      <${SiteState} ...${outcome.site} />
+      <${SiteState} ...${outcome.site} status=${status} />
       <${ErrorNotice} error=${outcome.error} />
     <//>`;
   }

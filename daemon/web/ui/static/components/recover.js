@@ -1,13 +1,13 @@
 // Carrying on after the server is lost: the offer, the confirmation, and then its shares and backups.
 import { call } from "../lib/api.js";
 import { spellsName } from "../lib/format.js";
-import { useLoad } from "../lib/hooks.js";
+import { useLoad, useStore } from "../lib/hooks.js";
 import { titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
-import { LostBackups } from "../pages/backup.js";
 import { Button, Dialog, openDialog } from "./actions.js";
 import { Explained, Field, Loaded, Notice } from "./basic.js";
+import { Problems, problemsAbout } from "./problems.js";
 import { PublicDialog } from "./public.js";
 import { RelayAdvice } from "./relay.js";
 import { ResumePeople } from "./suspended.js";
@@ -126,10 +126,8 @@ export function LockOutDialog() {
 
 /** @param {{result: Api.RecoverResult, wasServer?: boolean}} props */
 function RecoveredDialog({ result, wasServer }) {
-  const status = useLoad((signal) => call("status", {}, signal));
+  const { status } = useStore(live);
   const comeBack = () => openDialog(RecoveredDialog, { result, wasServer });
-  /** @param {Api.StatusResponse} data */
-  const lostBackups = (data) => html`<${LostBackups} status=${data} next=${comeBack} />`;
   return html`<${Dialog} title="Carrying on without ${result.lost}">
     <p>Changes are added to history again.</p>
     ${
@@ -141,7 +139,7 @@ function RecoveredDialog({ result, wasServer }) {
     ${wasServer && html`<p>When you have a new server, invite it under Machines, and say that it stays on.</p>`}
     <${RelayAdvice} name=${result.lost} reasons=${result.relay} />
     <${ResumeShares} formerURL=${result.public_url} next=${comeBack} />
-    <${Loaded} from=${status}>${lostBackups}<//>
+    ${status && html`<${Problems} problems=${problemsAbout(status, "lost_backup")} next=${comeBack} />`}
   <//>`;
 }
 

@@ -57,6 +57,19 @@ export function FreeNowDialog() {
   <//>`;
 }
 
+export function AcceptLossDialog() {
+  async function accept() {
+    const result = await call("gc", { accept_loss: true });
+    notify(`Freed ${bytes(result.freed_bytes)}`);
+  }
+  return html`<${Dialog} title="Give up the damaged versions?" submit="Give them up" danger action=${accept}>
+    <p>
+      They can then never be restored, and space is freed again. Switch on all your machines first: nothing is given up
+      until each has confirmed that it has no copy.
+    </p>
+  <//>`;
+}
+
 export function RepairDialog() {
   const [found, setFound] = useState(/** @type {Api.ResponseOf<"verify"> | null} */ (null));
   async function repair() {

@@ -104,7 +104,7 @@ const isLostBackup = (name, status) => status.lost_remotes?.some((backup) => bac
 
 /**
  * places says where the browser does each operation. TestEveryActionHasAPlace reads the keys.
- * @type {Partial<Record<string, (args: Args, status: Status) => Place>>}
+ * @type {Partial<Record<string, (args: Args, status: Status, next?: () => void) => Place>>}
  */
 const places = {
   status: () => "#/",
@@ -122,7 +122,7 @@ const places = {
   rollback: (args) => atRevision(args, dialog(RollbackDialog, { ...folderAndPath(args), to: args.rev?.number })),
   undo: (args) => atRevision(args, dialog(UndoDialog, { ...folderAndPath(args), rev: args.rev?.number })),
   verify: () => dialog(remedies.RepairDialog),
-  gc: () => dialog(remedies.FreeNowDialog),
+  gc: ({ accept_loss }) => dialog(accept_loss ? remedies.AcceptLossDialog : remedies.FreeNowDialog),
 
   folders: () => "#/",
   "folders/removed": () => "#/activity",
@@ -164,14 +164,16 @@ const places = {
   "device/rm": ({ name, lost }) => (name ? dialog(remedies.RevokeDeviceDialog, { name, lost }) : "#/machines"),
   people: () => "#/people",
   "person/add": ({ name, own }) => dialog(AddPersonDialog, { name, own }),
+  "person/set": () => "#/people",
   "person/rm": ({ name }) => (name ? dialog(RemovePersonDialog, { name }) : "#/people"),
   "public/status": () => "#/machines",
   "public/on": ({ lan }) => dialog(PublicDialog, { atHome: lan }),
   "public/off": () => "#/machines",
 
-  "remote/add": ({ name }, status) =>
-    isLostBackup(name, status) ? dialog(ReconnectDialog, { status, name }) : "#/backup",
-  "remote/rm": ({ name }, status) => (isLostBackup(name, status) ? dialog(RemoveBackupDialog, { name }) : "#/backup"),
+  "remote/add": ({ name }, status, next) =>
+    isLostBackup(name, status) ? dialog(ReconnectDialog, { status, name, next }) : "#/backup",
+  "remote/rm": ({ name }, status, next) =>
+    isLostBackup(name, status) ? dialog(RemoveBackupDialog, { name, next }) : "#/backup",
 };
 
 /**
@@ -197,28 +199,33 @@ function CheckpointsHereOr({ where }) {
 
 /**
  * control returns what the user can choose for an action, or null if the browser leaves the action out.
- * @param {Api.Action} action
+ * @param {Api.Action} action @param {() => void} [next]
  */
-function control(action) {
+function control(action, next) {
   const { op, args = {}, label = "", command, page } = action;
   const where = elsewhere(action);
-  if (!op) return command ? html`run <code>${command}</code> ${where}` : null;
+  if (!op && !command) return null;
+  if (!op && label) return `${label} ${where || "on this machine"}`;
+  if (!op) return html`run <code>${command}</code> ${where || "in a terminal on this machine"}`;
   const placeOf = places[op];
   if (!placeOf) return null;
   if (where && op === "checkpoints") return html`<${CheckpointsHereOr} where=${where} />`;
   if (where) return html`<b>${label.replace(/…$/, "")}</b> ${where}`;
   const { status } = live.value;
   if (!status) return null; // Until the machine is set up, there are no pages to lead to.
-  const place = page ? `#/${page}` : placeOf(args ?? {}, status);
+  const place = page ? `#/${page}` : placeOf(args ?? {}, status, next);
   if (!place || place === (route.value.address || "#/")) return null;
   if (typeof place === "string") return html`<a class="button" href=${place}>${label}</a>`;
   return html`<button type="button" onClick=${place}>${label}</button>`;
 }
 
-/** @param {{actions: Api.Action[]}} props */
-export function Suggestions({ actions }) {
+/**
+ * Suggestions has a control for each action. Inside a dialog, next opens that again after the dialog of a lost backup.
+ * @param {{actions: Api.Action[], next?: () => void}} props
+ */
+export function Suggestions({ actions, next }) {
   const shown = actions
-    .map((action) => ({ lead: action.lead, choice: control(action) }))
+    .map((action) => ({ lead: action.lead, choice: control(action, next) }))
     .filter(({ choice }) => choice);
   if (shown.length === 0) return null;
   return html`<div class="suggestions">

@@ -12,8 +12,7 @@ import { Banners } from "./banners.js";
 import { Actions, Badge, Card, Empty, Sentence } from "./basic.js";
 import { FolderTile } from "./folders.js";
 import { PauseAll } from "./pause.js";
-import { Problems } from "./problems.js";
-import { isSuspension, PausedPeople, SuspendedAccess } from "./suspended.js";
+import { Problems, problemsAbout } from "./problems.js";
 
 /** @import { FolderStatus, Status } from "../lib/status.js" */
 
@@ -61,15 +60,13 @@ const reminder = ({ message, actions }) =>
  */
 function Decisions({ status }) {
   const autostart = useAutostart();
-  const problems = (status.all_problems ?? []).filter(
-    (problem) => isAtLeast(problem, "notice") && !isReminder(problem) && !isSuspension(problem),
-  );
   // A recovery leaves two steps, which Home asks for one at a time. Activity always offers the second.
-  const hasLostBackup = Boolean(status.lost_remotes?.length);
+  const later = problemsAbout(status, "lost_backup").length > 0 ? problemsAbout(status, "suspension") : [];
+  const problems = (status.all_problems ?? []).filter(
+    (problem) => isAtLeast(problem, "notice") && !isReminder(problem) && !later.includes(problem),
+  );
   return html`<${Banners}>
     <${Problems} problems=${problems} />
-    <${PausedPeople} status=${status} />
-    ${!hasLostBackup && html`<${SuspendedAccess} status=${status} />`}
     ${!inContainer() && html`<${AutostartWarning} autostart=${autostart.data} />`}
   <//>`;
 }

@@ -3,7 +3,6 @@ import { call } from "../lib/api.js";
 import { dateTime } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { deviceTitle, hasOnlyPausedDevices, isLockedOut, linkTitle, writtenName } from "../lib/person.js";
-import { folderURL } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, notifyFailure, openDialog } from "./actions.js";
 import { Checkbox, Notice } from "./basic.js";
@@ -20,82 +19,6 @@ import { nameOf, titleIn } from "./terms.js";
  * @property {() => Promise<{warnings?: Api.SiteWarning[] | null}>} resume
  * @property {Api.ShareName} [link]
  */
-
-/** @typedef {{status: import("../lib/status.js").Status}} StatusProps */
-/** @typedef {{suspensions: Api.Reason[]}} SuspensionProps */
-
-/** @param {string[]} names */
-const listOf = (names) => new Intl.ListFormat("en").format(names);
-
-/**
- * isSuspension is true for the problems that this module sums up, because a household can have dozens of them.
- * @param {Api.Problem} problem
- */
-export const isSuspension = ({ subject }) => subject.topic === "suspension";
-
-/**
- * ifSuspended returns a component that shows another one while the status reports any suspension.
- * @param {(props: SuspensionProps) => Children} component
- */
-const ifSuspended =
-  (component) =>
-  (/** @type {StatusProps} */ { status }) => {
-    const suspensions = (status.all_problems ?? []).filter(isSuspension).map(({ reason }) => reason);
-    return suspensions.length > 0 && html`<${component} suspensions=${suspensions} />`;
-  };
-
-/** SuspendedAccess is one notice for all that is not a person's. It leads to the pages that resume or revoke each. */
-export const SuspendedAccess = ifSuspended(SharesNotice);
-
-/** PausedPeople is one notice for all people. It leads to the People page. */
-export const PausedPeople = ifSuspended(PeopleNotice);
-
-/** @param {SuspensionProps} props */
-function SharesNotice({ suspensions }) {
-  const names = suspensions.map(({ detail = "", count = 1 }) => (count > 1 ? `${count} shares` : detail));
-  const shares = useLoad((signal) => call("shares", {}, signal), names);
-  if (!shares.data && !shares.error) return null;
-  const suspended = (shares.data?.guests ?? []).filter(({ state }) => state === "suspended");
-  const hasPeople = suspended.some(({ person }) => person);
-  const hasDevices = suspended.some(({ kind, person }) => !person && kind === "device");
-  const share = suspended.find(({ kind, person }) => !person && kind !== "device");
-  if (hasPeople && !hasDevices && !share) return null;
-  // The names in the status include those of people, who have a notice of their own.
-  const subject = hasPeople ? "some shares or devices" : listOf(names);
-  const actions = html`${hasDevices && html`<a class="button" href="#/machines">Review devices</a>`}
-  ${share && html`<a class="button" href=${folderURL(share.folder, "sharing")}>Review shares</a>`}`;
-  return html`<${Notice} tone="warn" actions=${actions}>
-    <strong>Access is suspended for ${subject}.</strong>
-    <p>
-      That follows a recovery, a machine's removal or a lost device. Resume what you still want, and revoke the rest.
-    </p>
-  <//>`;
-}
-
-/** @param {SuspensionProps} props */
-function PeopleNotice({ suspensions }) {
-  const { people = [], items = [] } = useLoad(loadSuspended, suspensions).data ?? {};
-  const affected = people.filter(({ name }) => items.some(({ person }) => person === name));
-  if (affected.length === 0) return null;
-  const link = html`<a class="button shortcut" href="#/people">Go to People</a>`;
-  return html`<${PausedNotice} people=${affected} actions=${link} />`;
-}
-
-/**
- * PausedNotice says what it means that some folders, devices or links of people are suspended.
- * @param {{people: Api.Person[], actions: Children}} props
- */
-export function PausedNotice({ people, actions }) {
-  const lockedOut = people.filter(isLockedOut);
-  const headline =
-    lockedOut.length > 0
-      ? `${listOf(lockedOut.map(nameOf))} cannot reach their files.`
-      : `Some folders, devices or links of ${listOf(people.map(nameOf))} are paused.`;
-  return html`<${Notice} tone="warn" actions=${actions}>
-    <strong>${headline}</strong>
-    <p>After a recovery, a machine’s removal or a lost device, Lockstep pauses access in case a thief has added it.</p>
-  <//>`;
-}
 
 /**
  * loadSuspended returns all people, and what is suspended of theirs.

@@ -2,10 +2,9 @@
 import { Button, openDialog } from "../components/actions.js";
 import { Actions, Card, Empty, PageHeader, Sentence } from "../components/basic.js";
 import { RevokeDialog } from "../components/devices.js";
-import { alertsAmong, dismiss } from "../components/problems.js";
+import { alertsAmong, dismiss, Problems, problemsAbout } from "../components/problems.js";
 import { DestroyedFolders, RemovedFolders } from "../components/purge.js";
 import { RevokeShareDialog } from "../components/revoked.js";
-import { PausedPeople, SuspendedAccess } from "../components/suspended.js";
 import { call } from "../lib/api.js";
 import { dateTime } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
@@ -49,8 +48,7 @@ export function Activity({ status }) {
     >
       ${alerts.length > 0 && html`<${Button} action=${() => dismiss(alerts)}>Clear<//>`}
     <//>
-    <${PausedPeople} status=${status} />
-    <${SuspendedAccess} status=${status} />
+    <${Problems} problems=${problemsAbout(status, "people", "suspension")} />
     <${Card}>${news.length > 0 ? list : none}<//>
     <${RemovedFolders} folders=${status.folders.length + (status.unsubscribed?.length ?? 0)} />
     <${DestroyedFolders} />`;

@@ -3,6 +3,7 @@ import { Button, Dialog, Form, notify, openDialog } from "../components/actions.
 import { Badge, Card, Checkbox, Empty, Field, Icon, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { Command } from "../components/command.js";
 import { answersFor, explain, RecoveryKeyField, useLocation } from "../components/location.js";
+import { Problems, problemsAbout } from "../components/problems.js";
 import { isOnServer, soleServer } from "../components/server.js";
 import { call, token } from "../lib/api.js";
 import { ago, bytes, count, dateTime, day } from "../lib/format.js";
@@ -37,7 +38,7 @@ export function Backup({ status }) {
         <${Icon} name="plus" />Add a backup
       </button>
     <//>
-    <${LostBackups} status=${status} />
+    <${Problems} problems=${problemsAbout(status, "lost_backup")} />
     <${UnconfirmedKeys} backups=${backups} />
     ${!hasOnlyLost && html`<${Card}>${backups.length > 0 ? list : none}<//>`}`;
 }
@@ -322,8 +323,8 @@ function TestedDialog({ name, saved, files, failed, outdated }) {
 /** @typedef {{name: string, isOnlyCopy?: boolean, next?: () => void}} Removal */
 
 /** @param {Removal} props */
-function RemoveButton({ name, isOnlyCopy, next }) {
-  const open = () => openDialog(RemoveDialog, { name, isOnlyCopy, next });
+function RemoveButton({ name, isOnlyCopy }) {
+  const open = () => openDialog(RemoveDialog, { name, isOnlyCopy });
   return html`<button type="button" class="danger" aria-label="Remove ${name}" onClick=${open}>Remove</button>`;
 }
 
@@ -348,25 +349,6 @@ export function RemoveDialog({ name, isOnlyCopy, next }) {
     <p>It gets no more changes. What it has stays there until you delete it, and its recovery key still opens that.</p>
     ${hasOnlyCopy && html`<${Checkbox} value=${force} onValue=${setForce}>Remove it anyway<//>`}
   <//>`;
-}
-
-/**
- * LostBackups offers to continue the backups that a lost machine made. next opens the dialog to show afterwards.
- * @param {{status: Api.StatusResponse, next?: () => void}} props
- */
-export function LostBackups({ status, next }) {
-  return (status.lost_remotes ?? []).map(({ name, writer }) => {
-    const open = () => openDialog(ReconnectDialog, { status, name, next });
-    const buttons = html`<button type="button" aria-label="Reconnect ${name}" onClick=${open}>Reconnect</button>
-      <${RemoveButton} name=${name} next=${next} />`;
-    return html`<${Notice} key=${name} tone="warn" actions=${buttons}>
-      <strong>The backup to ${name} has stopped, because its settings were lost with ${writer}.</strong>
-      <p>
-        Continue it on the machine that has its disk or stays on. If that is this one, choose Reconnect. Otherwise,
-        choose <b>Add a backup</b> there, with the same name, location and recovery key.
-      </p>
-    <//>`;
-  });
 }
 
 /** @param {{status: Api.StatusResponse, name: string, next?: () => void}} props */

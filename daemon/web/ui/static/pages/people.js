@@ -4,8 +4,8 @@ import { Badge, Card, Empty, Icon, Loaded, Notice, PageHeader } from "../compone
 import { DeviceRow, PairDialog, RevokeDialog } from "../components/devices.js";
 import { EarlierDevices } from "../components/earlier.js";
 import { AddPersonDialog, ChangePersonDialog, RemovePersonDialog } from "../components/people.js";
-import { Problems } from "../components/problems.js";
-import { loadSuspended, PausedNotice, ResumeDialog } from "../components/suspended.js";
+import { Problems, problemsAbout } from "../components/problems.js";
+import { loadSuspended, ResumeDialog } from "../components/suspended.js";
 import { nameOf, ownerOf, titleIn } from "../components/terms.js";
 import { call } from "../lib/api.js";
 import { bytes, count } from "../lib/format.js";
@@ -40,14 +40,13 @@ export function People({ status }) {
   const noBackup = html`<${Notice} tone="warn" actions=${html`<a class="button" href="#/backup">Add a backup</a>`}>
     People’s own folders have no backup. If you lose the server, you lose the files that only it stores.
   <//>`;
-  const unserved = (status.all_problems ?? []).filter(({ code }) => code === "devices_unserved");
   const soleBackup = status.remotes?.length === 1 && status.private_folders?.find((f) => f.sole_backup)?.sole_backup;
   const onlyCopy = html`<p class="muted">
     The <a href="#/backup">backup</a> ${soleBackup} has the only copy of people’s own folders.
   </p>`;
   /** @param {Awaited<ReturnType<typeof loadHousehold>>} data */
   const page = ({ people, kept, suspended, removed }) => [
-    html`<${Problems} problems=${unserved} />`,
+    html`<${Problems} problems=${problemsAbout(status, "people")} />`,
     people.length > 0 && !status.remotes?.length && noBackup,
     people.length > 0 && soleBackup && onlyCopy,
     people.length === 0 && nobody,
@@ -105,7 +104,7 @@ function PersonCard({ person, paused, earlier, changed }) {
     ${isLockedOut(person) ? `Let ${who} in again` : `Resume ${who}’s access`}
   </button>`;
   return html`<${Card} title=${title} actions=${removeButton}>
-    ${paused.length > 0 && html`<div class="padded"><${PausedNotice} people=${[person]} actions=${resumeButton} /></div>`}
+    ${paused.length > 0 && html`<div class="padded">${resumeButton}</div>`}
     <ul class="rows">
       <li>
         <span class="tile info"><${Icon} name="folder" /></span>
