@@ -7614,6 +7614,13 @@ components:
     VerifyProblem:
       additionalProperties: false
       properties:
+        actions:
+          items:
+            $ref: "#/components/schemas/Action"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
         folder:
           type: string
           x-omitempty: true
