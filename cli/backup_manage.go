@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/internal/shell"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 func newBackupAddCommand(a *app) *cobra.Command {
@@ -241,7 +242,7 @@ func runBackupLs(ctx context.Context, a *app) error {
 	var sb strings.Builder
 	if len(st.Backups) == 0 {
 		sb.WriteString("no backups: add one with `lockstep backup add NAME LOCATION`\n")
-	} else if err := writeBackups(&sb, st.Backups); err != nil {
+	} else if err := writeBackups(&sb, st.Backups, api.MachineTitles(st.Cluster.Nodes)); err != nil {
 		return err
 	}
 	writeProblems(&sb, summary.ProblemsOf(st, a.env.now()).Where(func(p api.Problem) bool { return p.Subject.Backup != "" }))
@@ -250,7 +251,7 @@ func runBackupLs(ctx context.Context, a *app) error {
 }
 
 // writeBackups prints a table of backups, followed by notes on them.
-func writeBackups(w *strings.Builder, backups []api.Backup) error {
+func writeBackups(w *strings.Builder, backups []api.Backup, machines spelling.Titles) error {
 	t := output.NewTable("BACKUP", "MACHINE", "STATE", "STORED", "LAST SAVED", "URL")
 	for _, r := range backups {
 		state, stored, saved := string(r.State), "-", "-"
@@ -266,15 +267,15 @@ func writeBackups(w *strings.Builder, backups []api.Backup) error {
 		if !r.Saved.IsZero() {
 			saved = output.Time(r.Saved)
 		}
-		t.Add(output.Printable(r.Name), r.Writer, state, stored, saved, cmp.Or(output.Printable(r.URL), "-"))
+		t.Add(output.Printable(r.Name), machines.Of(r.Writer), state, stored, saved, cmp.Or(output.Printable(r.URL), "-"))
 	}
 	err := t.Print(w)
 	for _, r := range backups {
 		if r.State == api.BackupUnplugged {
-			output.Wrap(w, "", 2, output.Printable("backup "+r.Name+": "+render.Unplugged(r.Writer, r.Saved, time.Now())))
+			output.Wrap(w, "", 2, output.Printable("backup "+r.Name+": "+render.Unplugged(machines.Of(r.Writer), r.Saved, time.Now())))
 		}
 		if r.OnlyCopy {
-			note := "it has the only copy of the folders that " + r.Writer + " does not sync to a directory"
+			note := "it has the only copy of the folders that " + machines.Of(r.Writer) + " does not sync to a directory"
 			output.Wrap(w, "", 2, output.Printable("backup "+r.Name+": "+note))
 		}
 		if r.KeyUnconfirmed {

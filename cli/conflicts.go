@@ -96,10 +96,13 @@ func runConflicts(ctx context.Context, a *app, o conflictsOptions, args []string
 	t := output.NewTable(head...)
 	t.MaxWidth = output.TerminalWidth(a.out.Stdout)
 	n, open := 0, false
+	machines := machineTitlesOf(ctx, svc)
 	err = scope.list(ctx, svc, o.all, func(c api.Conflict) error {
 		n++
 		open = open || c.State == "open"
-		row := []string{c.ID, c.Kind, formatSide(c.WinnerNode, c.WinnerRevision), formatSide(c.LoserNode, c.LoserRevision), c.Time.Local().Format("Jan _2 15:04")}
+		winner := formatSide(machines.Of(c.WinnerNode), c.WinnerRevision)
+		loser := formatSide(machines.Of(c.LoserNode), c.LoserRevision)
+		row := []string{c.ID, c.Kind, winner, loser, c.Time.Local().Format("Jan _2 15:04")}
 		if o.all {
 			row[4] = formatResolution(c)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 func newDeviceCommand(a *app) *cobra.Command {
@@ -127,7 +128,7 @@ func explainApp(p api.Pairing, titles folderTitles) string {
 	say := func(format string, args ...any) { output.Wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	say("scan this with Nextcloud's app for Android, or enter these in a WebDAV app; the password is shown only now, and opens %s",
 		deviceFoldersLabel(p.Device, titles))
-	say("to revoke it, run `%s`", shell.Commandf("lockstep device rm %s", p.Name))
+	say("to revoke it, run `%s`", commandToRevoke(p.Device))
 	return sb.String() + explainCertificate(p) + explainServing("your files", p.Serving)
 }
 
@@ -153,7 +154,24 @@ func deviceLabel(d api.Device) string {
 	if d.Person == "" {
 		return shareLabel(d.Name, d.Label)
 	}
+	if title := deviceTitle(d); title != d.Name {
+		return title
+	}
 	return d.Person + "'s " + output.Printable(cmp.Or(d.Label, d.Name))
+}
+
+// deviceTitle returns a device's name, or its title if the name does not show whose it is.
+func deviceTitle(d api.Device) string {
+	return cmp.Or(spelling.ShareTitle(d.Name, d.Label, d.Person, d.PersonTitle), d.Name)
+}
+
+// commandToRevoke returns the command that revokes d. It names the person as deviceTitle does.
+func commandToRevoke(d api.Device, flags ...string) shell.Command {
+	if deviceTitle(d) == d.Name {
+		return shell.Commandf("lockstep device rm %s", d.Name).With(flags...)
+	}
+	name := strings.TrimPrefix(d.Name, d.Person+".")
+	return shell.Commandf("lockstep device rm %s --person %s", name, d.PersonTitle).With(flags...)
 }
 
 func askDeviceFolders(ctx context.Context, a *app, svc api.Service) ([]api.DeviceFolder, error) {
@@ -194,7 +212,7 @@ func explainPairing(p api.Pairing, titles folderTitles) string {
 		deviceLabel(p.Device), p.ServedBy.URL)
 	say("it works once, until %s; whoever uses it gets %s, with all history",
 		formatMinute(p.PairBy), deviceFoldersLabel(p.Device, titles))
-	say("to revoke it, run `%s`", shell.Commandf("lockstep device rm %s", p.Name))
+	say("to revoke it, run `%s`", commandToRevoke(p.Device))
 	return sb.String() + explainCertificate(p) + explainServing("your files", p.Serving)
 }
 
@@ -223,7 +241,8 @@ func newDeviceLsCommand(a *app) *cobra.Command {
 			if a.out.JSON {
 				return output.PrintJSON(a.out.Stdout, list)
 			}
-			if err := printDevices(a.out.Stdout, list.Devices, titlesOf(cmd.Context(), svc)); err != nil {
+			ctx := cmd.Context()
+			if err := printDevices(a.out.Stdout, list.Devices, titlesOf(ctx, svc), machineTitlesOf(ctx, svc)); err != nil {
 				return err
 			}
 			_, err = io.WriteString(a.out.Stdout, explainEarlierDevices(list))
@@ -238,11 +257,11 @@ func explainEarlierDevices(list api.Devices) string {
 	for _, d := range list.Removed {
 		if d.Lost { // Advise no second report, which would suspend the device that made the first.
 			output.Wrap(&sb, "", 2, fmt.Sprintf("%s was reported as lost, and a device or link that was added with it still works; "+
-				"that is expected if %s made the report from that device, or you have resumed it", d.Name, d.Person))
+				"that is expected if %s made the report from that device, or you have resumed it", deviceTitle(d), cmp.Or(d.PersonTitle, d.Person)))
 			continue
 		}
 		text := fmt.Sprintf("%s was removed, and what was added with it still works; if it was lost or stolen, run `%s`",
-			d.Name, shell.Commandf("lockstep device rm %s --lost", d.Name))
+			deviceTitle(d), commandToRevoke(d, "--lost"))
 		if slices.ContainsFunc(list.Devices, func(other api.Device) bool { return other.Name == d.Name }) {
 			text += ", which also revokes the device that has its name now"
 		}
@@ -261,7 +280,7 @@ func printOtherSuspects(ctx context.Context, w io.Writer, svc api.Service, lost 
 	fmt.Fprint(w, explainEarlierDevices(list))
 }
 
-func printDevices(w io.Writer, devices []api.Device, titles folderTitles) error {
+func printDevices(w io.Writer, devices []api.Device, titles folderTitles, machines spelling.Titles) error {
 	if len(devices) == 0 {
 		_, err := fmt.Fprintln(w, "you have no devices; pair one with `lockstep device add NAME --person PERSON`")
 		return err
@@ -269,16 +288,20 @@ func printDevices(w io.Writer, devices []api.Device, titles folderTitles) error 
 	var advice strings.Builder
 	t := output.NewTable("NAME", "STATE", "LINKS", "ADDED", "LAST CONTACT", "FOLDERS")
 	for _, d := range devices {
-		name := d.Name
+		name := deviceTitle(d)
 		if d.Person == "" {
 			name = shareLabel(d.Name, d.Label)
 		}
-		added := formatMinute(d.Created) + " by " + cmp.Or(d.AddedBy, d.CreatedBy)
+		adder := cmp.Or(spelling.ShareTitle(d.AddedBy, "", d.Person, d.PersonTitle), d.AddedBy)
+		if d.AddedBy == "" {
+			adder = machines.Of(d.CreatedBy)
+		}
+		added := formatMinute(d.Created) + " by " + adder
 		t.Add(name, string(d.State), fmt.Sprint(d.Links), added, formatMinute(d.LastContact), deviceFoldersLabel(d, titles))
 		if d.State == api.GuestSuspended {
 			resume := shell.Commandf("lockstep share set %s %s --resume", d.Folders[0].Name, d.Name)
 			output.Wrap(&advice, "", 2, fmt.Sprintf("%s is suspended; it was added %s; if that was no thief, `%s` resumes all of it",
-				d.Name, added, resume))
+				deviceTitle(d), added, resume))
 		}
 	}
 	if err := t.Print(w); err != nil {
@@ -337,13 +360,13 @@ The links of a device without a person end with it.`,
 
 func explainRemovedDevice(d api.RemovedDevice, lost bool) string {
 	var sb strings.Builder
-	text := "revoked the device " + d.Name
+	text := "revoked the device " + deviceTitle(d.Device)
 	switch {
 	case d.Person == "" && d.Links > 0:
 		text += " and its " + output.Plural(uint64(d.Links), "link", "links")
 	case d.Person != "" && !lost:
 		text += fmt.Sprintf("; what was added with it keeps working, so if it was lost or stolen, also run `%s`",
-			shell.Commandf("lockstep device rm %s --lost", d.Name))
+			commandToRevoke(d.Device, "--lost"))
 	}
 	output.Wrap(&sb, "", 2, text)
 	return sb.String()

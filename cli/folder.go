@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os/user"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -85,16 +84,12 @@ func runFolderLs(ctx context.Context, a *app, removed bool) error {
 	}
 	t := output.NewTable("FOLDER", "STATE", "REVISION", "FILES", "SIZE", "PATH")
 	t.Right = map[int]bool{2: true, 3: true, 4: true}
-	titles := titlesIn(list) // The folder of a person who was removed is usually named after them.
-	if slices.ContainsFunc(list, isPrivate) {
-		titles.addPeople(ctx, svc)
-	}
 	for _, f := range list {
 		state, path := string(f.State), output.Printable(f.Path)
 		if f.State == api.StatePending {
 			path += "  (" + output.OneLine(f.Notice) + ")"
 		} else if isPrivate(f) {
-			state, path = "-", "(private to "+titles.of(f.PrivateTo)+")"
+			state, path = "-", "(private to "+cmp.Or(f.PersonTitle, f.PrivateTo)+")"
 		} else if !f.Subscribed {
 			state, path = "-", "(not on this machine)"
 		}
@@ -146,7 +141,7 @@ that a read-only or revoked share cannot send do not count. They stay in your fi
 
 // confirmFolderRm asks before r revokes shares, because restoring the folder does not bring them back. It also asks
 // before r removes a private folder, which leaves no files behind.
-func confirmFolderRm(ctx context.Context, a *app, svc api.Service, r api.FolderRemoveRequest, title string) error {
+func confirmFolderRm(ctx context.Context, a *app, svc api.Service, r api.FolderRemoveRequest, titles folderTitles) error {
 	if !r.Everywhere || r.DryRun || a.prompt.Yes {
 		return nil
 	}
@@ -157,14 +152,14 @@ func confirmFolderRm(ctx context.Context, a *app, svc api.Service, r api.FolderR
 	}
 	var losses []string
 	if preview.PrivateTo != "" {
-		losses = append(losses, explainErasure(preview, title))
+		losses = append(losses, explainErasure(preview, titles))
 		if !a.prompt.ShouldAsk() {
 			return badUsage("remove folder: %s; use --yes to proceed", losses[0])
 		}
 	}
 	if len(preview.Guests) > 0 {
-		guests := listNames(preview.Guests)
-		losses = append(losses, fmt.Sprintf("%s would lose access to %s, even if you restored it", guests, title))
+		guests := listNames(spelling.Titles(titles).OfAll(preview.Guests))
+		losses = append(losses, fmt.Sprintf("%s would lose access to %s, even if you restored it", guests, titles.of(preview.Name)))
 	}
 	if len(losses) == 0 || !a.prompt.ShouldAsk() {
 		return nil
@@ -174,17 +169,13 @@ func confirmFolderRm(ctx context.Context, a *app, svc api.Service, r api.FolderR
 }
 
 // explainErasure says what the removal of a private folder from all machines does to its files.
-func explainErasure(res api.FolderRemoveResult, title string) string {
+func explainErasure(res api.FolderRemoveResult, titles folderTitles) string {
 	will := "will"
 	if res.DryRun {
 		will = "would"
 	}
-	owner := res.PrivateTo
-	if owner == res.Name {
-		owner = title
-	}
 	return fmt.Sprintf("%s is %s's own folder, so its files %s be erased after 30 days, unless another machine syncs it",
-		title, owner, will)
+		titles.of(res.Name), cmp.Or(res.PersonTitle, res.PrivateTo), will)
 }
 
 func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
@@ -193,7 +184,8 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 		return err
 	}
 	titles := titlesOf(ctx, svc) // Afterwards, the folder may be gone.
-	if err := confirmFolderRm(ctx, a, svc, r, titles.of(r.Name)); err != nil {
+	titles.addPeople(ctx, svc)
+	if err := confirmFolderRm(ctx, a, svc, r, titles); err != nil {
 		return err
 	}
 	res, err := api.OpFolderRemove.Call(ctx, svc, r)
@@ -218,11 +210,12 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	}
 	_, err = fmt.Fprintf(a.out.Stdout, format, titles.of(res.Name))
 	if res.PrivateTo != "" {
-		fmt.Fprintln(a.out.Stdout, explainErasure(res, titles.of(res.Name)))
+		fmt.Fprintln(a.out.Stdout, explainErasure(res, titles))
 	}
 	if res.Everywhere && !res.DryRun {
 		fmt.Fprintf(a.out.Stdout, "to get the folder back within 30 days, run `%s`\n", shell.Commandf("lockstep folder restore %s", res.Name))
 	}
+	res.Guests = spelling.Titles(titles).OfAll(res.Guests)
 	printGuestsOfRemoved(a.out.Stdout, res)
 	fmt.Fprint(a.out.Stderr, explainWarnings(res.Warnings))
 	if res.Unsent > 0 {

@@ -21,8 +21,9 @@ func runFolderLsRemoved(ctx context.Context, a *app, svc api.Service) error {
 		return output.PrintJSONArray(a.out.Stdout, list)
 	}
 	t := output.NewTable("FOLDER", "REMOVED", "MACHINE", "EXPIRES", "ID")
+	machines := machineTitlesOf(ctx, svc)
 	for _, f := range list {
-		t.Add(cmp.Or(f.Title, f.Name), output.Time(f.Removed), f.Node, output.Time(f.Expires), f.ID)
+		t.Add(cmp.Or(f.Title, f.Name), output.Time(f.Removed), machines.Of(f.Node), output.Time(f.Expires), f.ID)
 	}
 	return t.Print(a.out.Stdout)
 }

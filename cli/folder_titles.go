@@ -1,11 +1,11 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // folderTitles maps the names of folders to api.Folder.Title. Sentences and tables use the title. Suggested
@@ -38,13 +38,16 @@ func (t folderTitles) addRemoved(ctx context.Context, svc api.Service) {
 	}
 }
 
-// addPeople adds the names of people as they were written. They replace the titles of folders with the same name.
+// addPeople adds the titles of people and their devices. They replace the titles of folders with the same name.
 func (t folderTitles) addPeople(ctx context.Context, svc api.Service) {
 	list, _ := api.OpPeople.Call(ctx, svc, api.PeopleRequest{}) // The names will do.
 	for _, p := range list.People {
 		t[p.Name] = personName(p)
+		for _, d := range p.Devices {
+			t[d.Name] = deviceTitle(d)
+		}
 	}
 }
 
 // of returns what to call the folder with the given name.
-func (t folderTitles) of(name string) string { return cmp.Or(t[name], name) }
+func (t folderTitles) of(name string) string { return spelling.Titles(t).Of(name) }

@@ -202,7 +202,7 @@ func versionRow(v api.LogVersion, withHash bool) []string {
 	case "directory":
 		length = "-"
 	}
-	row := []string{api.FormatRevision(v.Revision), output.Time(v.Time), v.Node, v.Action, kind, length, mode}
+	row := []string{api.FormatRevision(v.Revision), output.Time(v.Time), cmp.Or(v.NodeTitle, v.Node), v.Action, kind, length, mode}
 	if withHash {
 		row = append(row, cmp.Or(short(v.Content), "-"))
 	}

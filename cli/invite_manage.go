@@ -37,8 +37,9 @@ func runInviteLs(ctx context.Context, a *app) error {
 		return err
 	}
 	t := output.NewTable("ID", "CREATED ON", "CREATED", "EXPIRES", "ROLE")
+	machines := machineTitlesOf(ctx, svc)
 	for _, inv := range invites {
-		t.Add(inv.ID, inv.Node, output.Time(inv.Created), output.Time(inv.Expires), inv.Role)
+		t.Add(inv.ID, machines.Of(inv.Node), output.Time(inv.Created), output.Time(inv.Expires), inv.Role)
 	}
 	return t.Print(a.out.Stdout)
 }

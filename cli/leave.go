@@ -86,6 +86,7 @@ func confirmLeave(ctx context.Context, a *app, svc api.Service, r api.LeaveReque
 	if err := checkPreview(preview, r.Force); err != nil {
 		return err
 	}
+	preview.Name = machineTitlesOf(ctx, svc).Of(preview.Name)
 	if err := printDeparture(a.prompt.Stderr, preview); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -77,7 +78,7 @@ func describeCarrier(s api.Save) string {
 
 // revisionHeading says when, where and how a revision was made.
 func revisionHeading(c api.LogCommit) string {
-	heading := fmt.Sprintf("revision %s  %s  on %s", api.FormatRevision(c.Revision), output.Time(c.Time), c.Node)
+	heading := fmt.Sprintf("revision %s  %s  on %s", api.FormatRevision(c.Revision), output.Time(c.Time), cmp.Or(c.NodeTitle, c.Node))
 	label := originLabels[c.Origin]
 	switch c.Origin {
 	case "rollback":

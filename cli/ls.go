@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -128,9 +129,9 @@ func lsRow(e api.ListEntry) []string {
 		path += provisionalNote
 	}
 	if d := e.Deleted; d != nil {
-		return []string{api.FormatRevision(d.Revision), output.Time(d.Time), d.Node, length, path}
+		return []string{api.FormatRevision(d.Revision), output.Time(d.Time), cmp.Or(d.NodeTitle, d.Node), length, path}
 	}
-	return []string{api.FormatRevision(e.Revision), output.Time(e.Time), e.Node, length, path}
+	return []string{api.FormatRevision(e.Revision), output.Time(e.Time), cmp.Or(e.NodeTitle, e.Node), length, path}
 }
 
 // pathInHistory completes a path that the shell may not find on disk. With deleted, it

@@ -118,6 +118,7 @@ func runNodeRm(ctx context.Context, a *app, r api.NodeRemoveRequest) error {
 			return err
 		}
 	}
+	titles := machineTitlesOf(ctx, svc) // Afterwards, the machine is gone.
 	bar := a.out.StartProgress("machine rm")
 	bar.Set(output.Position{Detail: "the other machines may need to copy its data first"})
 	res, err := api.OpNodeRemove.Call(ctx, svc, r)
@@ -129,6 +130,8 @@ func runNodeRm(ctx context.Context, a *app, r api.NodeRemoveRequest) error {
 		return output.PrintJSON(a.out.Stdout, res)
 	}
 	defer fmt.Fprint(a.out.Stderr, explainWarnings(res.Warnings))
+	res.Name = titles.Of(res.Name)
+	res.Voters = titles.OfAll(res.Voters)
 	return printNodeRemoval(a.out.Stdout, res)
 }
 
@@ -139,6 +142,7 @@ func confirmNodeRm(ctx context.Context, a *app, svc api.Service, r api.NodeRemov
 	if err != nil {
 		return err
 	}
+	preview.Name = machineTitlesOf(ctx, svc).Of(preview.Name)
 	if err := printNodeRemoval(a.prompt.Stderr, preview); err != nil {
 		return err
 	}
@@ -234,6 +238,6 @@ func runNodeTransfer(ctx context.Context, a *app, to string) error {
 	if a.out.JSON {
 		return output.PrintJSON(a.out.Stdout, res)
 	}
-	_, err = fmt.Fprintf(a.out.Stdout, "%s is now the leader\n", res.Leader)
+	_, err = fmt.Fprintf(a.out.Stdout, "%s is now the leader\n", machineTitlesOf(ctx, svc).Of(res.Leader))
 	return err
 }

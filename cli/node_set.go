@@ -179,6 +179,10 @@ func runNodeSet(ctx context.Context, a *app, r api.NodeSetRequest) error {
 	for _, s := range nodeSettings {
 		fmt.Fprintf(a.out.Stdout, "%s=%s\n", s.key, s.get(res))
 	}
+	titles := machineTitlesOf(ctx, svc)
+	res.Name = titles.Of(res.Name)
+	res.Voters = titles.OfAll(res.Voters)
+	res.Servers = titles.OfAll(res.Servers)
 	if r.Server == "true" {
 		explainServer(a.out.Stdout, res)
 		return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // recoverTimeout limits how long recover waits for the node to restart.
@@ -100,6 +101,7 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 			return err
 		}
 	}
+	titles := machineTitlesOf(ctx, svc) // Afterwards, the others are gone.
 	began := time.Now()
 	res, err := requestRecovery(ctx, a, svc, api.RecoverRequest{RemoveOthers: o.removeOthers, DryRun: o.dryRun})
 	if err != nil {
@@ -116,7 +118,7 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 		}
 		return output.PrintJSON(a.out.Stdout, res)
 	}
-	printRecoveredMembers(a.out.Stdout, res)
+	printRecoveredMembers(a.out.Stdout, withTitles(res, titles))
 	writeLostFolders(a.out.Stdout, res.LostFolders)
 	if !res.DryRun {
 		printRelayAdvice(a.out.Stdout, res.Relay)
@@ -166,6 +168,15 @@ func runRestored(ctx context.Context, a *app, o recoverOptions) error {
 func requestRecovery(ctx context.Context, a *app, svc api.Service, r api.RecoverRequest) (api.RecoverResult, error) {
 	defer a.out.StartProgress("asking the other machines").Stop()
 	return api.OpRecover.Call(ctx, svc, r)
+}
+
+// withTitles returns res with titles in place of the names of its machines, for printing.
+func withTitles(res api.RecoverResult, titles spelling.Titles) api.RecoverResult {
+	res.Lost = titles.Of(res.Lost)
+	res.Others = titles.OfAll(res.Others)
+	res.Following = titles.OfAll(res.Following)
+	res.Unreachable = titles.OfAll(res.Unreachable)
+	return res
 }
 
 func printRecoveredMembers(w io.Writer, res api.RecoverResult) {

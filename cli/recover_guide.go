@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,8 @@ func confirmRecovery(ctx context.Context, a *app, svc api.Service) (mayBeStolen 
 	if plan.Lost == "" { // This machine has stopped or was removed, so there is no name to type.
 		return false, unconfirmedRecovery()
 	}
+	titles := machineTitlesOf(ctx, svc)
+	plan = withTitles(plan, titles)
 	w := a.prompt.Stderr
 	writeParagraph(w, "This machine cannot reach: %s.", strings.Join(plan.Unreachable, ", "))
 	writeParagraph(w, "It may merely be away from them, as on a holiday. If so, stop here: your changes are kept "+
@@ -57,13 +60,13 @@ func confirmRecovery(ctx context.Context, a *app, svc api.Service) (mayBeStolen 
 	}
 	for _, backup := range plan.LostBackups {
 		writeParagraph(w, "If %s received files while it was alone, the backup %s may have them. "+
-			"You get them back when you reconnect it, in the last step.", backup.Writer, backup.Name)
+			"You get them back when you reconnect it, in the last step.", titles.Of(backup.Writer), backup.Name)
 	}
 	answer, err := a.prompt.AskText(ctx, fmt.Sprintf("If %s is gone for good, type its name:", plan.Lost))
 	if err != nil {
 		return false, err
 	}
-	if spelling.MachineName(answer) != plan.Lost {
+	if spelling.MachineName(answer) != spelling.MachineName(plan.Lost) {
 		return false, errors.New("recover: that is not its name; nothing was changed")
 	}
 	return mayBeStolen, nil
@@ -77,19 +80,21 @@ func offerShares(ctx context.Context, a *app, svc api.Service) (left []api.Share
 	}
 	declined := errors.New("declined")
 	devices := make(map[string]bool)
+	titles := titlesOf(ctx, svc)
 	for _, g := range shares.Guests {
 		isRepeat := g.Kind == api.ShareKindDevice && devices[g.Name]
 		if g.State != api.GuestSuspended || isRepeat {
 			continue
 		}
+		name, folder := cmp.Or(guestTitle(g), g.Name), titles.of(g.Folder)
 		question := fmt.Sprintf("Resume the %s %q of %s (%s)? Say no if you had revoked it.",
-			g.Kind, g.Name, g.Folder, shareTerms(g))
+			g.Kind, name, folder, shareTerms(g))
 		if g.Kind == api.ShareKindDevice {
 			devices[g.Name] = true
-			question = fmt.Sprintf("Resume the device %q in all its folders? Say no if you had revoked any.", g.Name)
+			question = fmt.Sprintf("Resume the device %q in all its folders? Say no if you had revoked any.", name)
 		}
 		if g.Kind == api.ShareKindPerson {
-			question = fmt.Sprintf("Let %q use %s again (%s)? Say no if you had taken it away.", g.Name, g.Folder, shareTerms(g))
+			question = fmt.Sprintf("Let %q use %s again (%s)? Say no if you had taken it away.", name, folder, shareTerms(g))
 		}
 		err := a.prompt.Confirm(ctx, question, declined)
 		if err == nil {
@@ -101,7 +106,7 @@ func offerShares(ctx context.Context, a *app, svc api.Service) (left []api.Share
 		if err == nil {
 			continue
 		}
-		left = append(left, api.ShareName{Folder: g.Folder, Name: g.Name})
+		left = append(left, api.ShareName{Folder: g.Folder, Name: g.Name, Title: name, FolderTitle: folder})
 		if !errors.Is(err, declined) {
 			a.out.Notice(api.TerminalText(err))
 		}

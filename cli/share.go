@@ -299,9 +299,9 @@ func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 	}
 	titles := titlesOf(ctx, svc)
 	if g.Kind == api.ShareKindLink {
-		fmt.Fprintf(a.out.Stdout, "the link %s to %s is %s\n", g.Name, linkTarget(g, titles), shareTerms(g))
+		fmt.Fprintf(a.out.Stdout, "the link %s to %s is %s\n", cmp.Or(guestTitle(g), g.Name), linkTarget(g, titles), shareTerms(g))
 	} else {
-		fmt.Fprintf(a.out.Stdout, "%s is shared with %s: %s\n", sharedPlace(g, titles), g.Name, shareTerms(g))
+		fmt.Fprintf(a.out.Stdout, "%s is shared with %s: %s\n", sharedPlace(g, titles), cmp.Or(guestTitle(g), g.Name), shareTerms(g))
 	}
 	setsExpiry := r.NeverExpires || !r.Expires.IsZero()
 	if setsExpiry && g.Kind == api.ShareKindLink && g.State == api.GuestActive {
@@ -319,13 +319,13 @@ func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 		output.Wrap(&sb, "", 2, resumeAdvice(g))
 		fmt.Fprint(a.out.Stdout, sb.String())
 	}
-	err = printShareAdvice(a.out.Stdout, []api.Guest{g})
+	err = printShareAdvice(a.out.Stdout, []api.Guest{g}, titles)
 	fmt.Fprint(a.out.Stderr, explainWarnings(changed.Warnings))
 	return err
 }
 
 // printShareAdvice says how to revive the first share that is suspended, and the first that has expired.
-func printShareAdvice(w io.Writer, guests []api.Guest) error {
+func printShareAdvice(w io.Writer, guests []api.Guest, titles folderTitles) error {
 	var sb strings.Builder
 	advised := make(map[api.GuestState]bool)
 	for _, g := range guests {
@@ -365,7 +365,7 @@ func printShareAdvice(w io.Writer, guests []api.Guest) error {
 		if !g.Left && !g.Gone && !g.Replaced {
 			advised[g.State] = true
 		}
-		output.Wrap(&sb, "", 2, fmt.Sprintf(format, g.Folder, g.Name, remedy))
+		output.Wrap(&sb, "", 2, fmt.Sprintf(format, titles.of(g.Folder), cmp.Or(guestTitle(g), g.Name), remedy))
 	}
 	_, err := io.WriteString(w, sb.String())
 	return err
@@ -489,7 +489,7 @@ func printGuests(w io.Writer, guests []api.Guest, titles folderTitles) error {
 	if err := t.Print(w); err != nil {
 		return err
 	}
-	return printShareAdvice(w, guests)
+	return printShareAdvice(w, guests, titles)
 }
 
 func printAcceptedShares(w io.Writer, folders []api.SharedFolder, titles folderTitles) error {
@@ -577,7 +577,7 @@ func printSuspendedShares(w io.Writer, shares []api.ShareName, dryRun bool) {
 	}
 	var names, people []string
 	for _, s := range shares {
-		names = append(names, fmt.Sprintf("%s (%s)", s.Name, s.Folder))
+		names = append(names, fmt.Sprintf("%s (%s)", cmp.Or(s.Title, s.Name), cmp.Or(s.FolderTitle, s.Folder)))
 		if person := cmp.Or(s.LocksOutTitle, s.LocksOut); person != "" && !slices.Contains(people, person) {
 			people = append(people, person)
 		}

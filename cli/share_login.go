@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -51,7 +52,12 @@ func guestName(g api.Guest) string {
 	if g.Kind == api.ShareKindPerson {
 		return spelling.Shown(g.Name, g.Label)
 	}
-	return shareLabel(g.Name, g.Label)
+	return cmp.Or(guestTitle(g), shareLabel(g.Name, g.Label))
+}
+
+// guestTitle returns what to call a person's share, or "" if its name will do.
+func guestTitle(g api.Guest) string {
+	return spelling.ShareTitle(g.Name, g.Label, g.Person, g.PersonTitle)
 }
 
 // sharedPlace names the folder of a share, or the directory of a login.
@@ -72,7 +78,7 @@ func rightsLabel(g api.Guest) string {
 		return "upload-only"
 	}
 	if g.Kind == api.ShareKindDevice && g.Person != "" {
-		return "as " + g.Person
+		return "as " + cmp.Or(g.PersonTitle, g.Person)
 	}
 	return accessLabel(g.Write) + hooksLabel(g.AllowHooks)
 }
@@ -98,7 +104,7 @@ func kindLabel(g api.Guest, titles folderTitles) string {
 		label += fmt.Sprintf("@%d", g.Revision)
 	}
 	if g.Device != "" {
-		label += ", made by " + g.Device
+		label += ", made by " + cmp.Or(spelling.ShareTitle(g.Device, "", g.Person, g.PersonTitle), g.Device)
 	}
 	return label
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/node"
-	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // nodeOptions holds the flags of the commands that create a node.
@@ -39,14 +38,6 @@ func (o *nodeOptions) flags(cmd *cobra.Command, nameFlag string) {
 		o.advertise += addr
 		return nil
 	})
-}
-
-// knownAs returns a clause with the machine's name, if that differs from what the user has typed.
-func (o *nodeOptions) knownAs() string {
-	if name := spelling.MachineName(o.name); name != o.name {
-		return "; this machine is known as " + name
-	}
-	return ""
 }
 
 func newInitCommand(a *app) *cobra.Command {
@@ -76,7 +67,7 @@ func runInit(ctx context.Context, a *app, o nodeOptions) error {
 	if err := a.node.Init(node.InitOptions{Home: home, Name: o.name, Listen: o.listen, Advertise: o.advertise}); err != nil {
 		return err
 	}
-	return printNodeCreated(a.out, home, "created a new cluster"+o.knownAs())
+	return printNodeCreated(a.out, home, "created a new cluster")
 }
 
 func newJoinCommand(a *app) *cobra.Command {
@@ -125,7 +116,7 @@ func runJoin(ctx context.Context, a *app, token string, o nodeOptions) error {
 	if err != nil {
 		return err
 	}
-	return printNodeCreated(a.out, home, "joined the cluster"+o.knownAs())
+	return printNodeCreated(a.out, home, "joined the cluster")
 }
 
 func printNodeCreated(out *output.Printer, home, what string) error {

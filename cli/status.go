@@ -243,7 +243,8 @@ func showStatus(out *output.Printer, st api.Status) error {
 
 // writeMachines describes this machine, the cluster, its members and its backups.
 func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
-	fmt.Fprintf(w, "machine  %s  %s  %s  up %s  version %s\n", st.Node.Name, short(st.Node.ID), st.Node.Address,
+	titles := api.MachineTitles(st.Cluster.Nodes)
+	fmt.Fprintf(w, "machine  %s  %s  %s  up %s  version %s\n", titles.Of(st.Node.Name), short(st.Node.ID), st.Node.Address,
 		output.Seconds(st.Node.UptimeS), st.Node.Version)
 	if relay := st.Node.Relay; relay != nil && relay.Problem() == nil {
 		output.Wrap(w, "         ", 9, output.OneLine(render.ForTerminal(relay.Cause)))
@@ -261,7 +262,7 @@ func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 	}
 	if len(st.Backups) > 0 {
 		fmt.Fprintln(w)
-		if err := writeBackups(w, st.Backups); err != nil {
+		if err := writeBackups(w, st.Backups, titles); err != nil {
 			return err
 		}
 	}
@@ -317,7 +318,7 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 	if len(st.Folders)+len(st.Unsubscribed)+len(st.PrivateFolders)+len(st.Mounts) == 0 && !hasPending {
 		fmt.Fprintln(&folders, "\nno folders: add one with `lockstep folder add PATH`")
 	}
-	writePrivateFolders(&folders, st.PrivateFolders)
+	writePrivateFolders(&folders, st.PrivateFolders, api.MachineTitles(st.Cluster.Nodes))
 	writeUnsubscribed(&folders, st)
 	writeMounts(&folders, st.Mounts, st.AllProblems)
 	if folders.Len() > 0 {
@@ -338,7 +339,7 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 }
 
 // writePrivateFolders says how large each private folder is, and where it is stored.
-func writePrivateFolders(w *strings.Builder, folders []api.PrivateFolder) {
+func writePrivateFolders(w *strings.Builder, folders []api.PrivateFolder, machines spelling.Titles) {
 	if len(folders) > 0 {
 		fmt.Fprintln(w)
 	}
@@ -346,7 +347,7 @@ func writePrivateFolders(w *strings.Builder, folders []api.PrivateFolder) {
 		fmt.Fprintf(w, "%s  private; %s, %s", cmp.Or(f.Title, f.Name), output.Plural(f.Files, "file", "files"),
 			output.Size(int64(f.Bytes)))
 		if len(f.StoredOn) > 0 {
-			fmt.Fprintf(w, "; stored on %s", strings.Join(f.StoredOn, ", "))
+			fmt.Fprintf(w, "; stored on %s", strings.Join(machines.OfAll(f.StoredOn), ", "))
 		}
 		if f.SoleBackup != "" {
 			fmt.Fprintf(w, "; left to the backup %s", f.SoleBackup)
@@ -438,9 +439,10 @@ func writeNodes(w *strings.Builder, nodes []api.ClusterMember, style tableStyle)
 		if n.Connection == nil || n.Connection.Route != api.RouteUnreachable {
 			continue
 		}
-		text := fmt.Sprintf("%q is unreachable: %s", n.Name, n.Connection.Error)
+		title := cmp.Or(n.Title, n.Name)
+		text := fmt.Sprintf("%q is unreachable: %s", title, n.Connection.Error)
 		if n.LastSeen != nil {
-			text = fmt.Sprintf("%q is unreachable (last seen %s ago): %s", n.Name, render.Duration(time.Since(*n.LastSeen)), n.Connection.Error)
+			text = fmt.Sprintf("%q is unreachable (last seen %s ago): %s", title, render.Duration(time.Since(*n.LastSeen)), n.Connection.Error)
 		}
 		output.Wrap(w, separator, 2, output.Printable(text))
 		separator = ""
@@ -499,16 +501,17 @@ func nodeTable(nodes []api.ClusterMember, style tableStyle) *output.Table {
 			return s
 		}
 	}
+	titles := api.MachineTitles(nodes)
 	for _, n := range nodes {
 		online := "yes"
 		if !n.Online {
 			online = "no"
 		}
-		row := []string{n.Name, online, n.Address, short(n.ID), connectionLabel(n.Connection)}
+		row := []string{titles.Of(n.Name), online, n.Address, short(n.ID), connectionLabel(n.Connection)}
 		if showVersions {
 			row = append(row, cmp.Or(n.Version, "-"))
 		}
-		row = append(row, cmp.Or(n.InvitedBy, "-"))
+		row = append(row, cmp.Or(titles.Of(n.InvitedBy), "-"))
 		if style.roles {
 			row = slices.Insert(row, 1, roleLabel(n))
 		} else if n.Server {
@@ -543,6 +546,7 @@ func checkStatus(st api.Status) error {
 	for _, p := range st.AllProblems.Failing() {
 		messages = append(messages, p.Headline())
 	}
-	return api.Errorf(api.CodeProblems, "machine %q needs attention: %s", st.Node.Name, strings.Join(messages, "; ")).
+	title := api.MachineTitles(st.Cluster.Nodes).Of(st.Node.Name)
+	return api.Errorf(api.CodeProblems, "machine %q needs attention: %s", title, strings.Join(messages, "; ")).
 		WithHint("see `lockstep status`")
 }

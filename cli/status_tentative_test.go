@@ -53,14 +53,14 @@ func TestStatusLeadsWithExchange(t *testing.T) {
 		if strings.Count(out, `"nas" is out of reach`) != 1 {
 			t.Errorf("the status should say once what is out of reach:\n%s", out)
 		}
-		for _, repetition := range []string{"stay queued", "confirmed copies", "is unreachable", "is offline", "too few", "recover"} {
+		for _, repetition := range []string{"stay queued", "not safely stored", "is unreachable", "is offline", "too few", "recover"} {
 			if strings.Contains(out, repetition) {
 				t.Errorf("the status has %q:\n%s", repetition, out)
 			}
 		}
 	}
 	w.serveExchange(func(st *api.Status) { st.Folders[0].Replication.Reasons[1].Code = reason.KeepersGone.Code() })
-	if out := w.run(t, 0, "status"); !strings.Contains(out, "confirmed copies") {
+	if out := w.run(t, 0, "status"); !strings.Contains(out, "not safely stored") {
 		t.Errorf("a lasting lack of copies is hidden:\n%s", out)
 	}
 }

@@ -125,8 +125,9 @@ func runTags(ctx context.Context, a *app, r api.TagsRequest) error {
 	}
 	t := output.NewTable("TAG", "REVISION", "COMMITTED", "TAGGED BY", "TAGGED")
 	t.Right = map[int]bool{1: true}
+	machines := machineTitlesOf(ctx, svc)
 	for _, x := range list {
-		t.Add(x.Folder+"@"+x.Name, fmt.Sprint(x.Revision), output.Time(x.RevisionTime), x.Node, output.Time(x.Time))
+		t.Add(x.Folder+"@"+x.Name, fmt.Sprint(x.Revision), output.Time(x.RevisionTime), machines.Of(x.Node), output.Time(x.Time))
 	}
 	return t.Print(a.out.Stdout)
 }

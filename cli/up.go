@@ -24,6 +24,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/shell"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/internal/spelling/offer"
 )
 
@@ -350,6 +351,7 @@ func (u *upCommand) ready(ctx context.Context) error {
 		out:     u.app.out.Results(),
 		json:    u.app.out.JSON,
 		state:   u.state,
+		title:   cmp.Or(api.MachineTitles(st.Cluster.Nodes)[st.Node.Name], spelling.MachineTitle(st.Node.Name, u.opts.node.name)),
 		Home:    u.state.home,
 		Node:    st.Node.Name,
 		Address: st.Node.Address,
@@ -533,6 +535,7 @@ const upInviteTTL = time.Hour
 // upReport prints the output of up. Its JSON form extends the result of `folder add`.
 type upReport struct {
 	out          io.Writer
+	title        string // of Node; a new machine may not have published it yet
 	json         bool
 	state        upState
 	autostart    string // whether it starts automatically
@@ -567,7 +570,7 @@ func (u *upReport) printNode() error {
 	case u.state.running:
 		format = "machine %s is already running"
 	}
-	return u.printLine(format+"\nhome directory: %s", u.Node, output.Printable(u.Home))
+	return u.printLine(format+"\nhome directory: %s", cmp.Or(u.title, u.Node), output.Printable(u.Home))
 }
 
 func (u *upReport) printFolder(res api.FolderAddResult, known bool) error {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -101,12 +102,17 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 			printPaths(a.out.Stderr, f.Unsettled)
 		}
 	}
+	var members []api.ClusterMember
+	if !a.out.JSON {
+		members = membersOf(ctx, svc)
+	}
+	machines := api.MachineTitles(members)
 	if len(res.Disconnected) > 0 {
-		fmt.Fprintf(a.out.Stderr, "stopped waiting for machines that went offline: %s\n", strings.Join(res.Disconnected, ", "))
+		fmt.Fprintf(a.out.Stderr, "stopped waiting for machines that went offline: %s\n", strings.Join(machines.OfAll(res.Disconnected), ", "))
 	}
 	neverOnline := slices.DeleteFunc(slices.Clone(res.LeftOut), func(name string) bool { return slices.Contains(res.Disconnected, name) })
 	if len(neverOnline) > 0 {
-		fmt.Fprintf(a.out.Stderr, "did not wait for machines that are offline: %s\n", strings.Join(neverOnline, ", "))
+		fmt.Fprintf(a.out.Stderr, "did not wait for machines that are offline: %s\n", strings.Join(machines.OfAll(neverOnline), ", "))
 	}
 	if a.out.JSON {
 		return output.PrintJSON(a.out.Stdout, res)
@@ -117,11 +123,17 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 	titles := titlesOf(ctx, svc)
 	for _, f := range res.Folders {
 		title := titles.of(f.Name)
+		f.Unreported = machines.OfAll(f.Unreported)
+		f.Peers = machines.OfAll(f.Peers)
+		for i, n := range f.Nodes {
+			f.Nodes[i].Name = machines.Of(n.Name)
+		}
 		if _, err := fmt.Fprintf(a.out.Stdout, "%s: %s (%s)\n", title, waitOutcome(f, r.All), output.Seconds(res.ElapsedS)); err != nil {
 			return err
 		}
 		if f.Replication != nil {
-			fmt.Fprintf(a.out.Stdout, "%s: %s\n", title, output.Printable(withCommands(f.Replication.Summary, f.Replication.Reasons...)))
+			copies := cmp.Or(render.Text(summary.WithMachineTitles(members, summary.Copies(f.Replication)...)...), f.Replication.Summary)
+			fmt.Fprintf(a.out.Stdout, "%s: %s\n", title, output.Printable(withCommands(copies, f.Replication.Reasons...)))
 		}
 	}
 	return nil

@@ -89,6 +89,8 @@ func checkNode(r command.NodeRecord) string {
 	switch {
 	case id.CheckName(r.Name) != nil:
 		return id.CheckName(r.Name).Error()
+	case len(r.Title) > MaxLabel:
+		return fmt.Sprintf("title exceeds %d bytes", MaxLabel)
 	case len(r.Address) > MaxAddress:
 		return fmt.Sprintf("address exceeds %d bytes", MaxAddress)
 	case len(r.Signature) > maxSignature:
@@ -329,6 +331,7 @@ func (w memberWriter) updateNode(r, old command.NodeRecord, member bool) (Outcom
 	n := old
 	if r.Name != "" {
 		n.Name = r.Name
+		n.Title = r.Title
 	}
 	if r.Address != "" {
 		n.Address = r.Address
@@ -405,6 +408,7 @@ func (w memberWriter) replaceNode(e logEntry, c command.NodeCmd, member bool) (O
 	}
 	r := c.Record
 	r.Name = old.Name
+	r.Title = old.Title
 	r.Role = old.Role
 	r.Server = old.Server
 	r.PublicURL = ""

@@ -37,6 +37,7 @@ type rowNode struct {
 	Added      int64  `codec:"t,omitempty"`
 	Server     bool   `codec:"v,omitempty"`
 	PublicURL  string `codec:"u,omitempty"`
+	Title      string `codec:"l,omitempty"`
 }
 
 // rowFormerIDs lists a node's previous IDs, newest first.
@@ -260,7 +261,7 @@ func decodeNode(b []byte) (command.NodeRecord, error) {
 	return command.NodeRecord{
 		ID: n, Name: w.Name, Address: w.Address, Role: command.Role(w.Role),
 		AdmittedBy: by, Signature: w.Signature, Added: wire.FromNanos(w.Added), Server: w.Server,
-		PublicURL: w.PublicURL,
+		PublicURL: w.PublicURL, Title: w.Title,
 	}, errors.Join(e1, e2)
 }
 
@@ -268,7 +269,7 @@ func packNode(r command.NodeRecord) []byte {
 	return packRow(&rowNode{
 		ID: wire.PutFixed(r.ID), Name: r.Name, Address: r.Address, Role: uint8(r.Role),
 		AdmittedBy: wire.PutFixed(r.AdmittedBy), Signature: r.Signature, Added: wire.Nanos(r.Added), Server: r.Server,
-		PublicURL: r.PublicURL,
+		PublicURL: r.PublicURL, Title: r.Title,
 	})
 }
 

@@ -177,7 +177,7 @@ func absentMachines(c api.ClusterStatus) []entry {
 	var offline []string
 	for _, machine := range c.Nodes {
 		if !machine.Online {
-			offline = append(offline, machine.Name)
+			offline = append(offline, cmp.Or(machine.Title, machine.Name))
 		}
 	}
 	if len(offline) == 0 {
@@ -195,7 +195,7 @@ func recentEntries(folders []api.FolderStatus, changes []api.RecentChange) (out 
 		if change.Count > 0 {
 			what = fmt.Sprintf("%d files in %s", change.Count, what)
 		}
-		label := fmt.Sprintf("%s — %s on %s", what, cmp.Or(pastTense[change.Action], "changed"), change.Node)
+		label := fmt.Sprintf("%s — %s on %s", what, cmp.Or(pastTense[change.Action], "changed"), cmp.Or(change.NodeTitle, change.Node))
 		out = append(out, entry{label, reveal(folders, change)})
 	}
 	return out

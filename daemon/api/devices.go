@@ -38,6 +38,8 @@ type Device struct {
 	// Person is omitted for a device that has folders of its own. For a person's, Folders begins with the own folder.
 	Person  string         `json:"person,omitempty"`
 	Folders []DeviceFolder `json:"folders"`
+	// PersonTitle is as in Guest.
+	PersonTitle string `json:"person_title,omitempty"`
 	// App is true for a password that works with WebDAV, and not in a browser.
 	App bool `json:"app,omitempty"`
 	// PausedAfterRestore is true for a Mac's app that this machine keeps paused, because it was restored from an older copy. The app

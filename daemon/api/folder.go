@@ -143,6 +143,8 @@ type Folder struct {
 	// PrivateTo names the person whose own folder this is, unless this node syncs it. Clients must neither offer to
 	// sync such a folder, nor include it in what they show of all folders.
 	PrivateTo string `json:"private_to,omitempty"`
+	// PersonTitle is the name in PrivateTo as it was written, if that differs.
+	PersonTitle string `json:"person_title,omitempty"`
 	// SuggestedDirectory is a name in the user's home directory, which may exist and have files. If this node
 	// syncs the folder already, it is meant for the next machine.
 	SuggestedDirectory string `json:"suggested_directory,omitempty"`
@@ -182,6 +184,8 @@ type FolderRemoveResult struct {
 	// PrivateTo is as in Folder, but is set only if Everywhere is true. Such a folder has no directory here, so its
 	// files are erased with its history.
 	PrivateTo string `json:"private_to,omitempty"`
+	// PersonTitle is the name in PrivateTo as it was written, if that differs.
+	PersonTitle string `json:"person_title,omitempty"`
 	// NotPacked counts files whose committed content could not be copied into history
 	// because they had changed or were unreadable.
 	NotPacked int `json:"not_packed,omitempty"`

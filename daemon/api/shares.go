@@ -87,6 +87,8 @@ type Guest struct {
 	Device string `json:"device,omitempty"`
 	// Person names the person whose folder, device or link this is, if it is one's.
 	Person string `json:"person,omitempty"`
+	// PersonTitle is that person's name as it was written, if that differs.
+	PersonTitle string `json:"person_title,omitempty"`
 	// UploadOnly is true for a login or link that can add files, but not download any.
 	UploadOnly bool `json:"upload_only,omitempty"`
 	// Path is where the file or directory of a link or login is now, or was at Revision.
@@ -126,6 +128,9 @@ type Guest struct {
 type ShareName struct {
 	Folder string `json:"folder"`
 	Name   string `json:"name"`
+	// Title is what to call a person's share if Name does not show whose it is. FolderTitle is as Folder.Title.
+	Title       string `json:"title,omitempty"`
+	FolderTitle string `json:"folder_title,omitempty"`
 	// LocksOut names the person whose folder or device the share is, if the suspension of the listed shares keeps them
 	// from their own folder. A rollback or an undo leaves it empty.
 	LocksOut string `json:"locks_out,omitempty"`

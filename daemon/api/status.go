@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // Operations that report the state of the node.
@@ -174,6 +175,8 @@ type ClusterMember struct {
 	Vote     string     `json:"vote"` // "always", "auto" or "never"
 	Version  string     `json:"version,omitempty"`
 	LastSeen *time.Time `json:"last_seen,omitempty"`
+	// Title is Name as it was written, such as "Home NAS", if that differs.
+	Title string `json:"title,omitempty"`
 	// Server is true if the user has said that the machine stays on.
 	Server bool `json:"server,omitempty"`
 	// MaxLevel is the highest level that its Version supports. Both are as it last reported them.
@@ -184,6 +187,15 @@ type ClusterMember struct {
 	InvitedBy string `json:"invited_by,omitempty"`
 	// Connection is nil for this node.
 	Connection *Connection `json:"connection,omitempty"`
+}
+
+// MachineTitles returns the titles of members, by their names.
+func MachineTitles(members []ClusterMember) spelling.Titles {
+	titles := spelling.Titles{}
+	for _, m := range members {
+		titles[m.Name] = m.Title
+	}
+	return titles
 }
 
 // Route is the way in which a member is connected.

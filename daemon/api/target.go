@@ -85,6 +85,8 @@ func ParseQueued(s string) (uint64, bool) {
 type Save struct {
 	// By names the person and their device as those were typed, such as "Sam (Work PC)". It is empty for other authors.
 	By string `json:"by,omitempty"`
+	// NodeTitle is ClusterMember.Title of the machine that is its author.
+	NodeTitle string `json:"node_title,omitempty"`
 	// Saved is when its author saved it, if that was at least a second before the commit.
 	Saved time.Time `json:"saved,omitzero"`
 	// Queued is its name, such as "queued~hq3k2m9x1a", while it is not committed.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -159,6 +160,14 @@ func (m *Members) Name(n id.Node) string {
 		return r.Name
 	}
 	return cmp.Or(m.names[n], n.Short())
+}
+
+// Title is like Name, but returns the name as it was written.
+func (m *Members) Title(n id.Node) string {
+	name := m.Name(n)
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return cmp.Or(spelling.MachineTitle(name, m.nodes[n].Title), name)
 }
 
 // NameInHistory is like Name, but also knows the names of removed members.
@@ -350,7 +359,8 @@ func (m *Members) dropIntroduced(hasLapsed func(introduction) bool) (lapsed []id
 }
 
 func sameRecord(a, b command.NodeRecord) bool {
-	return a.ID == b.ID && a.Name == b.Name && a.Address == b.Address && a.Role == b.Role && a.Server == b.Server
+	sameName := a.Name == b.Name && a.Title == b.Title
+	return a.ID == b.ID && sameName && a.Address == b.Address && a.Role == b.Role && a.Server == b.Server
 }
 
 // Run refreshes the membership on every change until ctx is done.

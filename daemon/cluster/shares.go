@@ -16,6 +16,8 @@ import (
 type NamedShare struct {
 	meta.Share
 	FolderName string
+	// Title and FolderTitle are as in api.ShareName.
+	Title, FolderTitle string
 }
 
 // Shares returns the shares that are not revoked, sorted by the names of their folders and guests.
@@ -30,15 +32,26 @@ func Shares(m *meta.StateMachine) ([]NamedShare, error) {
 	if err != nil {
 		return nil, err
 	}
-	names := make(map[id.Folder]string)
+	byID := make(map[id.Folder]meta.Folder)
 	for _, folder := range folders {
-		names[folder.ID] = folder.Name
+		byID[folder.ID] = folder
+	}
+	people := make(map[command.ShareID]meta.Share)
+	for _, share := range all {
+		if share.IsPerson() {
+			people[share.ID] = share
+		}
 	}
 	var out []NamedShare
 	for _, share := range all {
-		if !share.Revoked {
-			out = append(out, NamedShare{share, names[share.Folder]})
+		if share.Revoked {
+			continue
 		}
+		folder, person := byID[share.Folder], people[share.Person]
+		out = append(out, NamedShare{
+			Share: share, FolderName: folder.Name, FolderTitle: spelling.Title(folder.Name, folder.Directory()),
+			Title: spelling.ShareTitle(share.Name, share.Label, person.Name, spelling.Title(person.Name, person.Label)),
+		})
 	}
 	slices.SortFunc(out, func(a, b NamedShare) int {
 		return cmp.Or(strings.Compare(a.FolderName, b.FolderName), strings.Compare(a.Name, b.Name))
@@ -55,7 +68,7 @@ func ShareNames(m *meta.StateMachine, match func(meta.Share) bool) ([]api.ShareN
 		if !match(share.Share) {
 			continue
 		}
-		name := api.ShareName{Folder: share.FolderName, Name: share.Name}
+		name := api.ShareName{Folder: share.FolderName, Name: share.Name, Title: share.Title, FolderTitle: share.FolderTitle}
 		if share.Kind != command.ShareLink {
 			person := lockedOut[share.Person]
 			name.LocksOut = person.Name

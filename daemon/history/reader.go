@@ -150,6 +150,7 @@ func (s *reader) openRevision(
 // saveOf describes which person saved c and when, whether it is queued, and who carried it.
 func (s *reader) saveOf(v *meta.View, c meta.Commit) (save api.Save) {
 	save.By = personAndDevice(v, c.Node)
+	save.NodeTitle = machineTitle(v, s.source.nodeName(c.Node))
 	if c.Time.Sub(c.SavedAt()) >= time.Second {
 		save.Saved = c.SavedAt()
 	}
@@ -164,6 +165,17 @@ func (s *reader) saveOf(v *meta.View, c meta.Commit) (save api.Save) {
 		save.Carrier = s.source.nodeName(c.Carrier)
 	}
 	return save
+}
+
+// machineTitle returns api.Save.NodeTitle. It goes by the name, which a machine keeps when it gets a new key.
+func machineTitle(v *meta.View, name string) string {
+	members, _ := v.Members().All() // The plain name will do.
+	for _, m := range members {
+		if m.Name == name {
+			return spelling.MachineTitle(name, m.Title)
+		}
+	}
+	return ""
 }
 
 // personAndDevice returns api.Save.By. That only adds to the author's plain name, so a failure leaves it empty.

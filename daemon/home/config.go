@@ -36,6 +36,8 @@ type Config struct {
 	Level   level.Level `json:"-"`
 	Cluster id.Cluster  `json:"cluster"`
 	Name    string      `json:"name"`
+	// Title is the name that NewConfig was given. Finalize stores it in TitleFile.
+	Title string `json:"-"`
 	// Listen is the address to bind. A requested port 0 is replaced by a real port at setup.
 	Listen string `json:"listen"`
 	// AutoPort is true if the user did not choose the port. The node then moves to another port if
@@ -156,6 +158,9 @@ func (h Dir) Finalize(c Config) error {
 	if err := config.WriteSample(string(h)); err != nil {
 		return err
 	}
+	if err := h.SaveTitle(c.Title); err != nil {
+		return err
+	}
 	return h.SaveConfig(c)
 }
 
@@ -167,7 +172,7 @@ func (c Config) WithSettings(s config.Config) Config {
 		c.AutoPort = false
 	}
 	if s.Name != "" {
-		c.Name = s.Name
+		c.Name = spelling.MachineName(s.Name)
 	}
 	host, port, err := net.SplitHostPort(c.Listen)
 	switch {
@@ -194,7 +199,8 @@ func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 	if err != nil {
 		return c, err
 	}
-	if name, err = mergeOption("name", spelling.MachineName(name), s.Name); err != nil {
+	c.Title = name
+	if name, err = mergeOption("name", spelling.MachineName(name), spelling.MachineName(s.Name)); err != nil {
 		return c, err
 	}
 	if listen, err = mergeOption("listen", listen, s.Listen); err != nil {

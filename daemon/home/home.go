@@ -68,7 +68,7 @@ func checkUnused(h Dir) error {
 		h.Path(ShownFile), h.Path(SSHKeyFile), h.Path(JoinedFile), h.Path(UICertificateFile),
 		h.Path(BackupsFile), h.Path(AnnexDir), h.Path(LogDir), h.ScratchDir(), h.Path("lost+found"), h.Path(PauseFile),
 		h.Path(SharesDir), h.Path(RemovedSharesDir), h.Path(MountsDir), h.Path(RelayDir), h.Path(UploadsDir),
-		h.DownloadDir(), h.Path(StoppedFile),
+		h.DownloadDir(), h.Path(StoppedFile), h.Path(TitleFile),
 	}
 	for _, entry := range entries {
 		path := h.Path(entry.Name())

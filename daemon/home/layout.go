@@ -115,6 +115,9 @@ const (
 	AlertsFile = "alerts.json"
 	// JoinedFile holds a Joined, from when the user joins an existing node with an invite until the node has caught up.
 	JoinedFile = "joined.json"
+	// TitleFile holds the machine's name as it was written at set-up. It is not in node.json, because a release of a lower
+	// level would refuse that.
+	TitleFile = "title.json"
 	// NotifiedFile records what was reported to notify_command.
 	NotifiedFile = "notified.json"
 	// StoppedFile is written at a clean stop, once apps have been served. A copy of the home has another such file.

@@ -1,8 +1,11 @@
 package manager
 
 import (
+	"cmp"
+
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/action"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -41,7 +44,18 @@ func (r *Registry) checkNotPrivate(name string, known id.Folder) error {
 	if !exists || f.ID == known || !r.IsPrivate(f) {
 		return nil
 	}
-	return api.Failf("add folder: %q is the private folder of %s", name, f.Person()).
+	person := cmp.Or(cluster.PersonTitle(v, f.Person()), f.Person())
+	return api.Failf("add folder: %q is the private folder of %s", cmp.Or(Title(f, ""), name), person).
 		WithHint("choose another name for yours").
 		WithActions(action.TerminalAdvice("use --name for that"), action.SyncHere("", name).If("to sync their files here on purpose"))
+}
+
+// personTitle returns api.Folder.PersonTitle for the person with the given name, which may be empty.
+func (s *Service) personTitle(name string) string {
+	if name == "" {
+		return ""
+	}
+	v := s.machine.View()
+	defer v.Close()
+	return cluster.PersonTitle(v, name)
 }

@@ -110,6 +110,7 @@ func (s *Service) Folders(ctx context.Context, req api.FoldersRequest) ([]api.Fo
 		}
 		f.Title = Title(r, f.Path)
 		f.PrivateTo = s.folders.PrivateTo(r)
+		f.PersonTitle = s.personTitle(f.PrivateTo)
 		set, err := s.settingsOf(r.ID)
 		if err != nil {
 			return nil, err
@@ -155,6 +156,7 @@ func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (
 	res.ID = rec.ID.String()
 	if r.Everywhere {
 		res.PrivateTo = s.folders.PrivateTo(rec)
+		res.PersonTitle = s.personTitle(res.PrivateTo)
 	}
 	e := s.folders.Engine(rec.ID)
 	if _, restored := s.folders.Removed()[rec.ID]; restored && e == nil && !r.Everywhere && !r.DryRun {

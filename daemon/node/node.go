@@ -231,12 +231,20 @@ func (n *node) runCluster(ctx context.Context) error {
 		n.exchange.Run,
 		n.backups.Run,
 		n.introducer.Run,
-		func(ctx context.Context) error {
-			return cluster.PublishName(ctx, n.self, n.settings.Name, n.machine, n.proposer, n.log)
-		},
+		n.publishName,
 	)
 	startAll(ctx, g, n.role.services(n)...)
 	return g.Wait()
+}
+
+// publishName tells the cluster how the user has named this machine.
+func (n *node) publishName(ctx context.Context) error {
+	title, err := n.home.LoadTitle()
+	if err != nil {
+		n.log.Warn("cannot read the name that this machine was given", "error", err)
+	}
+	written := cluster.WrittenName{Configured: n.settings.Name, AtSetUp: title}
+	return cluster.PublishName(ctx, n.self, written, n.machine, n.proposer, n.log)
 }
 
 // releaseEngines lets the engines start, once history has their folders.

@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
@@ -193,6 +194,7 @@ func (c *ClusterReporter) member(rec command.NodeRecord) api.ClusterMember {
 	m := api.ClusterMember{ID: rec.ID.String(), Name: rec.Name, Role: "learner", Vote: rec.Role.Vote()}
 	m.Address = c.Addresses.Best(rec.ID)
 	m.Addresses = c.Addresses.Lookup(rec.ID)
+	m.Title = spelling.MachineTitle(rec.Name, rec.Title)
 	m.Server = rec.Server
 	program := c.Upgrades.Program(rec.ID)
 	m.Version = program.Version

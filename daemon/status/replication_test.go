@@ -15,7 +15,7 @@ func TestDescribeReplication(t *testing.T) {
 	a, b, offline := id.Node{'a'}, id.Node{'b'}, id.Node{'x'}
 	paused, full := id.Node{'p'}, id.Node{'f'}
 	obstacles := map[id.Node]reason.Code{offline: reason.KeepersOffline.Code(), paused: reason.KeepersPaused.Code(), full: reason.KeepersFull.Code()}
-	const short = "history from revision 4 on has 1 of 2 confirmed copies; "
+	const short = "recent history is stored in only 1 place, but should be in 2; "
 	for _, c := range []struct {
 		name   string
 		second command.Keeper
@@ -44,7 +44,7 @@ func TestDescribeReplication(t *testing.T) {
 		},
 		{
 			"bucket that has been full for days", command.Keeper{ID: b, Writer: full, Name: "s3", Active: true, Watermark: 3, Gone: true},
-			`history from revision 1 on has 1 of 2 confirmed copies; "s3" has no room for history`,
+			`history is stored in only 1 place, but should be in 2; "s3" has no room for history`,
 		},
 		{
 			"missing versions",
@@ -57,11 +57,11 @@ func TestDescribeReplication(t *testing.T) {
 		},
 		{
 			"gone", command.Keeper{ID: offline, Writer: offline, Active: true, Watermark: 5, Gone: true},
-			`history from revision 1 on has 1 of 2 confirmed copies; "x" has been unavailable for three days, so its copy of history does not count`,
+			`history is stored in only 1 place, but should be in 2; "x" has been unavailable for three days, so its copy of history does not count`,
 		},
 		{
 			"thin", command.Keeper{ID: b, Writer: b},
-			"history from revision 1 on has 1 of 2 confirmed copies; too few machines can store it",
+			"history is stored in only 1 place, but should be in 2; too few machines can store it",
 		},
 	} {
 		r := meta.Replication{

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/linkroot"
 	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -118,11 +119,11 @@ func suspensionNotices(shares []cluster.NamedShare, now time.Time) (notices []*r
 			// The page that a suspended device shows tells the owner to look at the status, so each device gets a
 			// notice with its own command.
 			countedDevices[share.Device] = true
-			notices = append(notices, reason.DeviceSuspended(share.FolderName, share.Name, 1))
+			notices = append(notices, deviceSuspended(share))
 			continue
 		}
 		if share.Kind.IsCredential() {
-			notices = append(notices, reason.DeviceSuspended(share.FolderName, share.Name, 1))
+			notices = append(notices, deviceSuspended(share))
 			continue
 		}
 		if share.Replaced { // See replacementNotices.
@@ -206,4 +207,10 @@ func guestAdvice(cause *reason.Reason) *reason.Reason {
 		return reason.GuestNeedsAddress(cause)
 	}
 	return reason.Introducing("the guest may be able to connect only from this network or over a VPN:", cause)
+}
+
+func deviceSuspended(device cluster.NamedShare) *reason.Reason {
+	r := reason.DeviceSuspended(device.FolderName, device.Name, 1)
+	r.Titles = spelling.Titles{device.Name: device.Title}.Only(device.Name)
+	return r
 }

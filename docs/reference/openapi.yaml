@@ -71,6 +71,11 @@ components:
         place:
           type: string
           x-omitempty: true
+        titles:
+          additionalProperties:
+            type: string
+          type: object
+          x-omitempty: true
       type: object
     Activity:
       additionalProperties: false
@@ -744,6 +749,9 @@ components:
         person:
           type: string
           x-omitempty: true
+        person_title:
+          type: string
+          x-omitempty: true
         quota:
           format: int64
           type: integer
@@ -934,6 +942,9 @@ components:
           type: string
         server:
           type: boolean
+          x-omitempty: true
+        title:
+          type: string
           x-omitempty: true
         version:
           type: string
@@ -1311,6 +1322,9 @@ components:
           type: integer
         node:
           type: string
+        node_title:
+          type: string
+          x-omitempty: true
         queued:
           type: string
           x-omitempty: true
@@ -1372,6 +1386,9 @@ components:
           type: boolean
           x-omitempty: true
         person:
+          type: string
+          x-omitempty: true
+        person_title:
           type: string
           x-omitempty: true
         state:
@@ -1774,6 +1791,9 @@ components:
           x-omitempty: true
         path:
           type: string
+        person_title:
+          type: string
+          x-omitempty: true
         private_to:
           type: string
           x-omitempty: true
@@ -2255,6 +2275,9 @@ components:
           x-omitempty: true
         path:
           type: string
+        person_title:
+          type: string
+          x-omitempty: true
         private_to:
           type: string
           x-omitempty: true
@@ -2701,6 +2724,9 @@ components:
             - "null"
         node:
           type: string
+        node_title:
+          type: string
+          x-omitempty: true
         path:
           type: string
         path_b64:
@@ -2899,6 +2925,9 @@ components:
               type: object
           x-omitempty: true
         person:
+          type: string
+          x-omitempty: true
+        person_title:
           type: string
           x-omitempty: true
         quota:
@@ -3252,6 +3281,9 @@ components:
             - "null"
         node:
           type: string
+        node_title:
+          type: string
+          x-omitempty: true
         path:
           type: string
         path_b64:
@@ -3459,6 +3491,9 @@ components:
           type: string
         node:
           type: string
+        node_title:
+          type: string
+          x-omitempty: true
         origin:
           type: string
         previous:
@@ -3598,6 +3633,9 @@ components:
             - "null"
         node:
           type: string
+        node_title:
+          type: string
+          x-omitempty: true
         path:
           type: string
         path_b64:
@@ -4157,6 +4195,9 @@ components:
           type: boolean
           x-omitempty: true
         person:
+          type: string
+          x-omitempty: true
+        person_title:
           type: string
           x-omitempty: true
         served_by:
@@ -4981,6 +5022,11 @@ components:
         title:
           type: string
           x-omitempty: true
+        titles:
+          additionalProperties:
+            type: string
+          type: object
+          x-omitempty: true
         total:
           format: int64
           type: integer
@@ -5044,6 +5090,9 @@ components:
             - "null"
         node:
           type: string
+        node_title:
+          type: string
+          x-omitempty: true
         path:
           type: string
         path_b64:
@@ -5324,6 +5373,9 @@ components:
           type: boolean
           x-omitempty: true
         person:
+          type: string
+          x-omitempty: true
+        person_title:
           type: string
           x-omitempty: true
         state:
@@ -6350,6 +6402,9 @@ components:
         person:
           type: string
           x-omitempty: true
+        person_title:
+          type: string
+          x-omitempty: true
         quota:
           format: int64
           type: integer
@@ -6457,6 +6512,9 @@ components:
         person:
           type: string
           x-omitempty: true
+        person_title:
+          type: string
+          x-omitempty: true
         quota:
           format: int64
           type: integer
@@ -6531,6 +6589,9 @@ components:
       properties:
         folder:
           type: string
+        folder_title:
+          type: string
+          x-omitempty: true
         locks_out:
           type: string
           x-omitempty: true
@@ -6539,6 +6600,9 @@ components:
           x-omitempty: true
         name:
           type: string
+        title:
+          type: string
+          x-omitempty: true
       type: object
     ShareRemoveRequest:
       additionalProperties: false
@@ -6661,6 +6725,9 @@ components:
           type: string
         node:
           type: string
+        node_title:
+          type: string
+          x-omitempty: true
         notice:
           type: string
           x-omitempty: true

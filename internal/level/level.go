@@ -17,6 +17,8 @@ const (
 	Aside Level = 25
 	// PersonalNames lets people use protected names in their own folders, and move directories that contain settings.
 	PersonalNames Level = 25
+	// MachineTitles records the names of machines as they were written.
+	MachineTitles Level = 25
 
 	// Latest is the highest level that has been defined.
 	Latest = Aside

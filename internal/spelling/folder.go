@@ -55,13 +55,15 @@ func Same(a, b string) bool { return strings.EqualFold(norm.NFC.String(a), norm.
 func Title(name string, candidates ...string) string {
 	for _, written := range candidates {
 		spellsName := FolderName(written) == name || FormerFolderName(written) == name || PersonName(written) == name
-		posesAsCommand := strings.Contains(written, "`") // Messages put their advice between backticks.
-		if spellsName && written != name && IsDirectory(written) && !posesAsCommand {
+		if spellsName && written != name && IsDirectory(written) && !posesAsCommand(written) {
 			return written
 		}
 	}
 	return ""
 }
+
+// posesAsCommand reports whether written could pass for advice, which messages put between backticks.
+func posesAsCommand(written string) bool { return strings.Contains(written, "`") }
 
 // IsDirectory reports whether s is one visible path element, which is safe to print and cannot pass for an option.
 func IsDirectory(s string) bool {

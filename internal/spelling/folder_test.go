@@ -58,3 +58,18 @@ func TestMachineNameNeedsALetterOrADigit(t *testing.T) {
 		}
 	}
 }
+
+func TestMachineTitleSpellsOnlyItsOwnName(t *testing.T) {
+	for _, c := range []struct{ name, written, want string }{
+		{"home-nas", " Home NAS ", "Home NAS"},
+		{MachineName("家里的服务器"), "家里的服务器", "家里的服务器"},
+		{"home-nas", "home-nas", ""},
+		{"home-nas-2", "Home NAS", ""},
+		{"home-nas", "`Home NAS`", ""},
+		{"home-nas", "Home\x1bNAS", ""},
+	} {
+		if got := MachineTitle(c.name, c.written); got != c.want {
+			t.Errorf("MachineTitle(%q, %q) = %q, want %q", c.name, c.written, got, c.want)
+		}
+	}
+}

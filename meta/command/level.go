@@ -14,6 +14,7 @@ type addition struct {
 var additions = []addition{
 	{level.Aside, setsAside},
 	{level.PersonalNames, usesPersonalNames},
+	{level.MachineTitles, hasMachineTitle},
 }
 
 func setsAside(c Command) bool {
@@ -24,6 +25,16 @@ func setsAside(c Command) bool {
 func usesPersonalNames(c Command) bool {
 	save, ok := c.(GuestCommitCmd)
 	return ok && save.PersonalNames
+}
+
+func hasMachineTitle(c Command) bool {
+	switch c := c.(type) {
+	case NodeCmd:
+		return c.Record.Title != ""
+	case ClusterCmd:
+		return c.First.Title != ""
+	}
+	return false
 }
 
 // Requires returns the lowest level at which c may be queued or sent.

@@ -59,6 +59,9 @@ type NodeRecord struct {
 	// PublicURL is the origin at which the machine serves links and logins to other machines, such as
 	// "https://files.example.org", or is empty. Only NodeSetPublicURL changes it. It is left out of node.json.
 	PublicURL string `json:"-"`
+	// Title is Name as it was written, such as "Home NAS", or is empty. Show it only through spelling.MachineTitle. It is
+	// left out of node.json.
+	Title string `json:"-"`
 }
 
 type wireNode struct {
@@ -71,19 +74,20 @@ type wireNode struct {
 	Added      int64  `codec:"t,omitempty"`
 	Server     bool   `codec:"v,omitempty"`
 	PublicURL  string `codec:"u,omitempty"`
+	Title      string `codec:"l,omitempty"`
 }
 
 func toWireNode(r NodeRecord) wireNode {
 	return wireNode{
 		wire.PutFixed(r.ID), r.Name, r.Address, uint8(r.Role), wire.PutFixed(r.AdmittedBy), r.Signature,
-		wire.Nanos(r.Added), r.Server, r.PublicURL,
+		wire.Nanos(r.Added), r.Server, r.PublicURL, r.Title,
 	}
 }
 
 func fromWireNode(w wireNode) (r NodeRecord, err error) {
 	r = NodeRecord{
 		Name: w.Name, Address: w.Address, Role: Role(w.Role), Signature: w.Signature, Added: wire.FromNanos(w.Added),
-		Server: w.Server, PublicURL: w.PublicURL,
+		Server: w.Server, PublicURL: w.PublicURL, Title: w.Title,
 	}
 	if r.ID, err = wire.GetFixed[id.Node](w.ID); err != nil {
 		return r, err
@@ -131,7 +135,7 @@ const (
 // the log entry's timestamp. If Old is set, it is the removed key of the same machine, whose lanes the
 // new one inherits; the proposer must verify that it signed for that.
 //
-// NodeUpdate copies the non-zero values of Name, Address and Role.
+// NodeUpdate copies the non-zero values of Name, Address and Role. With a Name, it also copies Title.
 //
 // NodeReplace gives an existing machine a new key. The new record inherits the old one's name,
 // settings and lanes, so queued proposals keep their sequence numbers.

@@ -12,6 +12,8 @@ import (
 	"cmp"
 	"strconv"
 	"strings"
+
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // Args are some fields of a request, as they are in JSON. An empty text is a value that the user has to supply.
@@ -36,6 +38,8 @@ type Action struct {
 	// Both are empty for this machine.
 	Machines []string `json:"machines,omitempty"`
 	Place    string   `json:"place,omitempty"`
+	// Titles has the names in Machines as people write them, if that is known and differs.
+	Titles spelling.Titles `json:"titles,omitempty"`
 
 	kind   *kind
 	values []string
@@ -122,7 +126,7 @@ func (a Action) String() string {
 	if a.OnlyShows {
 		text = "see `" + a.Command + "`"
 	}
-	if place := cmp.Or(a.Place, onMachines(a.Machines)); place != "" {
+	if place := cmp.Or(a.Place, onMachines(a.Titles.OfAll(a.Machines))); place != "" {
 		text += " " + place
 	}
 	if a.Lead == "" {

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/action"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // Code identifies a kind of reason in JSON. A code that is stored, sent to peers or named in the
@@ -47,6 +48,8 @@ type Reason struct {
 	Time       time.Time `json:"time,omitzero"`
 	// Detail holds the parameter that has no field of its own, such as an error or a URL. The declaration names it.
 	Detail string `json:"detail,omitempty"`
+	// Titles has the names in Nodes and Detail as people write them, if that is known and differs.
+	Titles spelling.Titles `json:"titles,omitempty"`
 	// Cause is the underlying reason.
 	Cause *Reason `json:"cause,omitempty"`
 	// Since is what has happened since the action that is reported. Its advice replaces that for the action.

@@ -18,8 +18,8 @@ var (
 		Text:     "history is stored on {nodes}",
 		Singular: "history is stored only on {nodes}",
 	})
-	UnderReplicated = define3("under_replicated", count, total, revision, Message{
-		Text: "history from revision {revision} on has {count} of {total} confirmed copies",
+	UnderReplicated = define3("under_replicated", count, unworded(total), revision, Message{
+		Text: "{revision:history} is {count:places}",
 	})
 	NoKeepers = define1("no_keepers", folder, Message{
 		Text:    "no machine is set to store it",

@@ -41,6 +41,7 @@ func OwnActions(r *reason.Reason) (actions []action.Action) {
 		a = a.Reword(func(text string) string { return expand(text, r) })
 		if isOnNodes {
 			a = a.On(r.Nodes...)
+			a.Titles = r.Titles.Only(r.Nodes...)
 		}
 		actions = append(actions, a)
 	}

@@ -11,7 +11,7 @@ func author(r *reason.Reason) string {
 	if len(r.Nodes) == 0 {
 		return "another machine"
 	}
-	return Nodes(r.Nodes)
+	return Nodes(r.Titles.OfAll(r.Nodes))
 }
 
 // maker is like author for a link. A second name is that of the device for which the machine has made it.
@@ -19,7 +19,7 @@ func maker(r *reason.Reason) string {
 	if len(r.Nodes) < 2 {
 		return author(r)
 	}
-	return fmt.Sprintf("the device %q (through %q)", r.Nodes[1], r.Nodes[0])
+	return fmt.Sprintf("the device %q (through %q)", r.Titles.Of(r.Nodes[1]), r.Titles.Of(r.Nodes[0]))
 }
 
 // when says when r happened. If its author is not known, its time is only when it was noticed.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/bytesize"
@@ -140,9 +141,10 @@ func Quoted(name string) string {
 	return Inert(text)
 }
 
-// expand fills in the template of a sentence, which calls a folder by its title.
+// expand fills in the template of a sentence, which calls folders and machines by their titles.
 func expand(template string, r *reason.Reason) string {
 	folder := cmp.Or(r.Title, r.Folder)
+	nodes := r.Titles.OfAll(r.Nodes)
 	return placeholder.ReplaceAllStringFunc(template, func(name string) string {
 		switch name {
 		case "{folder}":
@@ -156,7 +158,7 @@ func expand(template string, r *reason.Reason) string {
 		case "{path:argument}": // for the user to paste into a command
 			return shell.Quote(r.Path)
 		case "{nodes}":
-			return Nodes(r.Nodes)
+			return Nodes(nodes)
 		case "{author}":
 			return author(r)
 		case "{maker}":
@@ -164,17 +166,24 @@ func expand(template string, r *reason.Reason) string {
 		case "{when}":
 			return when(r)
 		case "{nodes:all}":
-			return listNodes(r.Nodes, len(r.Nodes), "and")
+			return listNodes(nodes, len(nodes), "and")
 		case "{nodes:any}":
-			return listNodes(r.Nodes, len(r.Nodes), "or")
+			return listNodes(nodes, len(nodes), "or")
 		case "{nodes:plain}":
-			return strings.Join(r.Nodes, ", ")
+			return strings.Join(nodes, ", ")
 		case "{nodes:or}":
-			return strings.Join(r.Nodes, " or ")
+			return strings.Join(nodes, " or ")
 		case "{count}":
 			return humanize.Comma(int64(r.Count))
 		case "{count:plain}":
 			return strconv.Itoa(r.Count)
+		case "{count:places}":
+			return places(r)
+		case "{revision:history}": // for the part of history that starts at the revision
+			if r.Revision > 1 {
+				return "recent history"
+			}
+			return "history"
 		case "{total}":
 			return humanize.Comma(int64(r.Total))
 		case "{total:rest}":
@@ -194,7 +203,7 @@ func expand(template string, r *reason.Reason) string {
 		case "{time:day}":
 			return r.Time.Local().Format(time.DateOnly)
 		case "{detail:quoted}":
-			return Quoted(r.Detail)
+			return Quoted(r.Titles.Of(r.Detail))
 		case "{detail}":
 			return Inert(strings.ReplaceAll(r.Detail, "\n", "; "))
 		case "{detail:worded}": // for a detail that is a message already, and may have advice of its own
@@ -221,6 +230,14 @@ func expand(template string, r *reason.Reason) string {
 		}
 		return name
 	})
+}
+
+// places says in how many places something is stored, of those that it should be in.
+func places(r *reason.Reason) string {
+	if r.Count == 0 {
+		return "not safely stored anywhere"
+	}
+	return fmt.Sprintf("stored in only %s, but should be in %d", english.Plural(r.Count, "place", "places"), r.Total)
 }
 
 // Nodes formats a list of node names, such as `"a", "b" and "c"`. It abbreviates

@@ -22,6 +22,8 @@ func CompleteStatus(st *api.Status, now time.Time) {
 func CompleteTotals(st *api.Status, now time.Time) {
 	st.Cluster.Tolerance = Tolerance(st.Cluster)
 	setText(&st.Node.Notice, st.Node.Reasons...)
+	st.Cluster.Reasons = allTitled(st, st.Cluster.Reasons)
+	st.Cluster.Upgrade = titled(st, st.Cluster.Upgrade)
 	setText(&st.Cluster.Notice, st.Cluster.Reasons...)
 	for i := range st.Alerts {
 		a := &st.Alerts[i]

@@ -185,7 +185,7 @@ func peerProgress(rev uint64, nodes []api.FolderNode, c api.ClusterStatus, now t
 	out.addNodes(reason.NodesUnknown.Code(), unknown)
 	offline := offlineNames(nodes, c.Unreported)
 	if len(offline) == 1 {
-		out.add(offlineNode(offline[0], lastSeen(c, offline[0]), now))
+		out.add(offlineNode(offline[0], api.MachineTitles(c.Nodes), lastSeen(c, offline[0]), now))
 	} else {
 		out.addNodes(reason.NodesOffline.Code(), offline)
 	}

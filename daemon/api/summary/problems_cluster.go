@@ -60,7 +60,7 @@ func (c *collector) removal() api.Problem {
 	p := c.failure(Removal(c.st.Cluster))
 	lead := "if a stolen machine removed it"
 	if by := c.st.Cluster.RemovedBy; by != "" {
-		lead = fmt.Sprintf("if %q was stolen", by)
+		lead = fmt.Sprintf("if %q was stolen", api.MachineTitles(c.st.Cluster.Nodes).Of(by))
 	}
 	p.Actions = append(p.Actions, action.LockOutOthers().If(lead+", and you want to invite the others again from here"))
 	return p
@@ -71,7 +71,7 @@ func (c *collector) removal() api.Problem {
 func (c *collector) noQuorum() api.Problem {
 	cluster := c.st.Cluster
 	p := c.failure(reason.NoQuorum())
-	awaited := QuorumAdvice(cluster)
+	awaited := titled(c.st, QuorumAdvice(cluster))
 	if awaited == nil { // Enough machines are on, and still they cannot agree.
 		p.Severity = reason.SeverityError
 		return p
@@ -99,13 +99,14 @@ func turnsUsAway(m api.ClusterMember) bool {
 }
 
 func outOfReach(c api.ClusterStatus, names []string) string {
+	machines := render.Nodes(api.MachineTitles(c.Nodes).OfAll(names))
 	if len(names) > 1 {
-		return render.Nodes(names) + " are out of reach"
+		return machines + " are out of reach"
 	}
 	if slices.ContainsFunc(c.Nodes, func(m api.ClusterMember) bool { return m.Server && m.Name == names[0] }) {
-		return "the server " + render.Nodes(names) + " is out of reach"
+		return "the server " + machines + " is out of reach"
 	}
-	return render.Nodes(names) + " is out of reach"
+	return machines + " is out of reach"
 }
 
 // savesKept says what happens to saves while there is no quorum.

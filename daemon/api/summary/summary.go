@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/bytesize"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // BehindTime is how long an online member may stay behind before that counts as
@@ -34,7 +35,7 @@ func Folder(f api.FolderStatus, c api.ClusterStatus, now time.Time) []*reason.Re
 	if f.Share != nil {
 		return slices.Concat(guestActivity(f, now), conditions(f))
 	}
-	return slices.Concat(activity(f, c, now), transfers(f.Transfers), conditions(f), peerProblems(f.Nodes))
+	return slices.Concat(activity(f, c, now), transfers(f.Transfers, api.MachineTitles(c.Nodes)), conditions(f), peerProblems(f.Nodes))
 }
 
 // Stable is like Folder but omits ages and transfer progress, so its
@@ -183,7 +184,7 @@ func receiving(f api.FolderStatus, c api.ClusterStatus) (out reasonList) {
 	if paused := PausedSources(f); paused != nil {
 		return append(out, paused)
 	}
-	out.sayNodes("downloading from", f.Sources)
+	out.sayNodes("downloading from", api.MachineTitles(c.Nodes).OfAll(f.Sources))
 	if len(f.Sources) == 0 && !slices.ContainsFunc(f.Nodes, func(n api.FolderNode) bool { return n.Online && !n.Self }) {
 		var offline []string
 		for _, m := range c.Nodes {
@@ -217,11 +218,11 @@ func PausedSources(f api.FolderStatus) *reason.Reason {
 	return reason.SourcesPaused(f.Name, paused)
 }
 
-func offlineNode(name string, seen *time.Time, now time.Time) reason.Reason {
+func offlineNode(name string, titles spelling.Titles, seen *time.Time, now time.Time) reason.Reason {
 	if seen == nil {
 		return *reason.NodesOffline([]string{name})
 	}
-	return *reason.Saying(fmt.Sprintf("%q is offline (last seen %s ago)", name, render.Duration(now.Sub(*seen))))
+	return *reason.Saying(fmt.Sprintf("%q is offline (last seen %s ago)", titles.Of(name), render.Duration(now.Sub(*seen))))
 }
 
 // conditions returns what the user should know regardless of the folder's activity.
@@ -308,6 +309,7 @@ func Tolerance(c api.ClusterStatus) *reason.Reason {
 	online, offline := splitVoters(c)
 	voters := len(online) + len(offline)
 	margin := (voters-1)/2 - len(offline)
+	titles := api.MachineTitles(c.Nodes)
 	switch {
 	case c.Removed:
 		return reason.NodeRemoved(nil)
@@ -321,11 +323,11 @@ func Tolerance(c api.ClusterStatus) *reason.Reason {
 		return reason.NoQuorum()
 	case margin < 0:
 		// Raft has not yet noticed that these voters are gone.
-		return reason.NodesOffline(offline)
+		return WithMachineTitles(c.Nodes, reason.NodesOffline(offline))[0]
 	case voters == 1 && slices.ContainsFunc(c.Nodes, isVotingServer):
-		return reason.Saying("history needs only the server " + render.Nodes(online) + " to be online")
+		return reason.Saying("history needs only the server " + render.Nodes(titles.OfAll(online)) + " to be online")
 	case margin == 0:
-		return reason.Saying("commits require " + render.Nodes(online) + " to be online")
+		return reason.Saying("commits require " + render.Nodes(titles.OfAll(online)) + " to be online")
 	}
 	return reason.Saying(fmt.Sprintf("any %d of the %d machines that order changes can fail", margin, len(online)))
 }

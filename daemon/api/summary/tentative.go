@@ -61,7 +61,7 @@ func tentativeActivity(f api.FolderStatus, c api.ClusterStatus) (out reasonList)
 	case t.Unsaved > 0:
 		out.addCount(reason.Ingesting.Code(), f.Name, t.Unsaved)
 	default:
-		out = exchanges(f)
+		out = exchanges(f, c)
 	}
 	out = append(out, AwaitingHistory(t.Saves(), c))
 	for _, p := range t.Peers {
@@ -88,7 +88,7 @@ func tentativeActivity(f api.FolderStatus, c api.ClusterStatus) (out reasonList)
 }
 
 // exchanges sorts the reachable machines by how far the exchange with them has got.
-func exchanges(f api.FolderStatus) (out reasonList) {
+func exchanges(f api.FolderStatus, c api.ClusterStatus) (out reasonList) {
 	synced := SyncedWith(f)
 	var differing, exchanging []string
 	for _, p := range f.Tentative.Peers {
@@ -103,7 +103,7 @@ func exchanges(f api.FolderStatus) (out reasonList) {
 			exchanging = append(exchanging, p.Name)
 		}
 	}
-	out.sayNodes("exchanging saves with", exchanging)
+	out.sayNodes("exchanging saves with", api.MachineTitles(c.Nodes).OfAll(exchanging))
 	out.addNodes(reason.SomeFilesDiffer.Code(), differing)
 	out.addNodes(reason.SyncedWith.Code(), synced)
 	return out

@@ -2,6 +2,7 @@ package summary
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -18,7 +19,7 @@ func Title(folders []api.FolderStatus, name string) string {
 	return name
 }
 
-// titled returns a copy of r in which r and its causes have the titles that st knows for their folders.
+// titled returns a copy of r in which r and its causes have the titles that st knows for their folders and machines.
 func titled(st *api.Status, r *reason.Reason) *reason.Reason {
 	if r == nil {
 		return nil
@@ -30,8 +31,17 @@ func titled(st *api.Status, r *reason.Reason) *reason.Reason {
 			c.Title = f.Title
 		}
 	}
+	titles := api.MachineTitles(st.Cluster.Nodes)
+	maps.Copy(titles, r.Titles)
+	c.Titles = titles.Only(slices.Concat(r.Nodes, slices.Collect(maps.Keys(r.Titles)))...)
 	c.Cause = titled(st, r.Cause)
+	c.Since = titled(st, r.Since)
 	return &c
+}
+
+// WithMachineTitles returns a copy of reasons whose machines have the given titles. It is for reasons outside a status.
+func WithMachineTitles(members []api.ClusterMember, reasons ...*reason.Reason) []*reason.Reason {
+	return allTitled(&api.Status{Cluster: api.ClusterStatus{Nodes: members}}, reasons)
 }
 
 // allTitled applies titled to a copy of reasons.

@@ -5,14 +5,16 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // maxTransfers is the number of transfers that a summary names.
 const maxTransfers = 3
 
 // transfers names the files that are using the network.
-func transfers(all []api.Transfer) (out reasonList) {
+func transfers(all []api.Transfer, machines spelling.Titles) (out reasonList) {
 	for _, t := range all[:min(len(all), maxTransfers)] {
+		t.Node = machines.Of(t.Node)
 		text := transferText(t)
 		if t.Deleted {
 			text += " (the file has since been deleted)"

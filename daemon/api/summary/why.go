@@ -23,7 +23,7 @@ func Path(w api.WhyPath, now time.Time) []*reason.Reason {
 	}
 	for _, h := range w.Holders {
 		if !h.Online {
-			out.add(offlineNode(h.Name, h.LastSeen, now))
+			out.add(offlineNode(h.Name, nil, h.LastSeen, now))
 		}
 		if h.Paused {
 			out.addNodes(reason.PausedOnNodes.Code(), []string{h.Name})

@@ -106,16 +106,20 @@ func (n *stoppedNode) Rejoin(ctx context.Context, r api.RejoinRequest) (res api.
 	case r.TakeOver:
 		res, err = n.takeOver(ctx)
 	default:
-		res, err = n.joinAsNewMachine(ctx, spelling.MachineName(r.Name))
+		res, err = n.joinAsNewMachine(ctx, r.Name)
 	}
 	n.joiner.switched = err == nil
 	return res, err
 }
 
-// joinAsNewMachine makes a halted copy a member of its own, beside its original. If name is empty
+// joinAsNewMachine makes a halted copy a member of its own, beside its original. If the name is empty
 // or taken, the cluster derives one.
-func (n *stoppedNode) joinAsNewMachine(ctx context.Context, name string) (none api.RejoinResult, _ error) {
+func (n *stoppedNode) joinAsNewMachine(ctx context.Context, written string) (none api.RejoinResult, _ error) {
+	name := spelling.MachineName(written)
 	if err := n.checkNewName(name); err != nil {
+		return none, err
+	}
+	if err := n.home.SaveTitle(written); err != nil {
 		return none, err
 	}
 	old, err := transport.LoadIdentity(n.home.IdentityDir())
@@ -144,7 +148,7 @@ func (n *stoppedNode) checkNewName(name string) error {
 	if err != nil {
 		return err
 	}
-	if settings.Name != "" && settings.Name != name {
+	if settings.Name != "" && spelling.MachineName(settings.Name) != name {
 		return api.Failf("rejoin: %s sets \"name\" to %q", n.home.SettingsFile(), settings.Name).WithActions(action.ChangeSetting)
 	}
 	return nil

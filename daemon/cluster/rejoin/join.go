@@ -310,6 +310,9 @@ func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r api.JoinRequest
 	if err := j.home.SaveJoined(home.Joined{Key: next.ID(), Time: time.Now()}); err != nil {
 		return res, err
 	}
+	if err := j.home.SaveTitle(r.Name); err != nil {
+		return res, err
+	}
 	cfg.Level = level.Floor // The new node has empty stores, and must not raise the level of the cluster that it joins.
 	cfg.Cluster = resp.Cluster
 	cfg.Name = resp.Name

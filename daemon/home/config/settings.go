@@ -95,8 +95,8 @@ func (c *Config) settings() []setting {
 			key: "name", field: bind(&c.Name, textType(parseName, "")),
 			defaultValue: "",
 			effect: `
-This node's name in the cluster. Use a-z, 0-9, ".", "_" and "-", starting with
-a letter or digit. If empty, the node keeps the name it was created with.`,
+This machine's name, such as "Home NAS". If empty, the machine keeps the name
+it was created with.`,
 		},
 		{
 			key: "listen", field: bind(&c.Listen, textType(parseListen, "")),

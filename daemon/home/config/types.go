@@ -87,8 +87,7 @@ func parseName(s string) (string, error) {
 	if s == "" {
 		return "", nil
 	}
-	name := spelling.MachineName(s)
-	return name, id.CheckName(name)
+	return s, id.CheckName(spelling.MachineName(s))
 }
 
 // Limits on scan_interval. A shorter one would keep the node scanning constantly, and a longer

@@ -597,6 +597,7 @@ func (s *Service) describe(folder string, share meta.Share) api.Guest {
 	}
 	if person, err := s.get(share.Person); err == nil {
 		guest.Person = person.Name
+		guest.PersonTitle = spelling.Title(person.Name, person.Label)
 	}
 	if share.Kind == command.ShareLink || share.Root != entry.Root {
 		s.describeRoot(&guest, share)

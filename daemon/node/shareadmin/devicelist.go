@@ -60,7 +60,8 @@ func (l deviceList) devices(match func(meta.Share) bool) ([]device, error) {
 		first := l.shares.describe(own[0].FolderName, own[0].Share)
 		d := api.Device{
 			Name: first.Name, Label: first.Label, State: first.State, PairBy: first.AcceptBy,
-			Created: first.Created, CreatedBy: first.CreatedBy, Person: first.Person, AddedBy: first.Device,
+			Created: first.Created, CreatedBy: first.CreatedBy, AddedBy: first.Device,
+			Person: first.Person, PersonTitle: first.PersonTitle,
 			App: own[0].Kind == command.ShareApp, Folders: folders[cmp.Or(own[0].Person, deviceID)],
 		}
 		d.PausedAfterRestore = d.App && l.shares.opts.Apps.IsPaused(deviceID)
@@ -118,7 +119,7 @@ func (l deviceList) removedDevices(by meta.Share) ([]api.Device, error) {
 		namesakesAreLost := !hasNamesake || earlier.Lost
 		byName[share.Name] = api.Device{
 			Lost: share.Lost && namesakesAreLost,
-			Name: about.Name, Label: about.Label, State: about.State, Person: about.Person,
+			Name: about.Name, Label: about.Label, State: about.State, Person: about.Person, PersonTitle: about.PersonTitle,
 			Folders: []api.DeviceFolder{}, Created: about.Created, CreatedBy: about.CreatedBy, AddedBy: about.Device,
 		}
 	}

@@ -120,7 +120,7 @@ func (p People) plan(ctx context.Context, op string, r api.PersonAddRequest) (cm
 	}
 	for _, share := range shares {
 		if share.Kind == command.SharePerson && share.Folder == own.ID {
-			return cmd, api.Failf("%s: %s cannot be their own folder, because %s has it", op, own.Name, share.Name).
+			return cmd, api.Failf("%s: %s cannot be their own folder, because %s has it", op, own.Name, shown(share.Share)).
 				WithHint("keep the files that several people need in another folder")
 		}
 	}
@@ -205,7 +205,7 @@ func (p People) grant(ctx context.Context, op string, person meta.Share, wanted 
 			return nil, err
 		}
 		if cmd.Op == command.PersonGrant && cmd.Mount != folder.usualMountName() {
-			notes.Warn(reason.MountNameTaken(folder.Name, person.Name, cmd.Mount))
+			notes.Warn(reason.MountNameTaken(folder.Name, shown(person), cmd.Mount))
 		}
 	}
 	return notes.Warnings, nil
@@ -236,6 +236,9 @@ func (p People) grantCommand(person meta.Share, wanted wantedFolder) (command.Sh
 
 func titleOf(f meta.Folder) string { return spelling.Title(f.Name, f.Directory()) }
 
+// shown returns the name of a person, or of another share, as it was written.
+func shown(share meta.Share) string { return spelling.Shown(share.Name, share.Label) }
+
 // freeMountName returns the first of "TITLE", "TITLE (2)" and so on that is neither at the top of the person's own
 // folder, nor the name of another of their folders. It ignores case, as Windows and macOS do. A folder that took the
 // place of one of the person's directories would make their apps delete that directory's files.
@@ -264,7 +267,7 @@ func (p People) welcome(ctx context.Context, person meta.Share, device string) (
 	case hasReason && failure.Reason.Is(reason.NoTrustedSite):
 		notes.Warn(reason.PersonHasNoCode(person.Name, device))
 	case err != nil:
-		return added, fmt.Errorf("%s was added, but got no code for a device: %w", person.Name, err)
+		return added, fmt.Errorf("%s was added, but got no code for a device: %w", shown(person), err)
 	default:
 		added.Pairing = &pairing
 	}
@@ -376,7 +379,7 @@ func (p People) removals(op string, person meta.Share, names []string, wanted []
 		case slices.ContainsFunc(wanted, func(w wantedFolder) bool { return w.ID == folder.ID }):
 			return nil, api.Usagef("%s: the folder %s cannot be both given and taken away", op, folder.Name)
 		case i < 0:
-			return nil, api.Failf("%s: %s does not have the folder %s", op, person.Name, folder.Name).WithActions(action.ShowPeople())
+			return nil, api.Failf("%s: %s does not have the folder %s", op, shown(person), folder.Name).WithActions(action.ShowPeople())
 		}
 		commands = append(commands, command.ShareCmd{Op: command.ShareRevoke, ID: shares[i].ID})
 	}
@@ -384,7 +387,7 @@ func (p People) removals(op string, person meta.Share, names []string, wanted []
 }
 
 func isOwnFolder(op, folder string, person meta.Share) error {
-	return api.Failf("%s: %s is the own folder of %s", op, folder, person.Name).
+	return api.Failf("%s: %s is the own folder of %s", op, folder, shown(person)).
 		WithActions(action.RemovePerson(person.Name).If("if they should lose their access too"))
 }
 

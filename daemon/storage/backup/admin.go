@@ -291,7 +291,39 @@ func (s *Service) checkAdd(ctx context.Context, c Config, old *backup) error {
 	case len(s.all()) >= peers.MaxBackups:
 		return api.Failf("a machine can make at most %d backups", peers.MaxBackups).WithHint("do this on another machine")
 	}
-	return s.awaitMetadata(ctx, "add the backup") // Or outdated metadata could replace the repository's.
+	if err := s.awaitMetadata(ctx, "add the backup"); err != nil { // Or outdated metadata could replace the repository's.
+		return err
+	}
+	return s.checkNameIsFree(ctx, c)
+}
+
+// checkNameIsFree refuses the name of a backup that another machine makes, unless c is an existing backup of that name.
+func (s *Service) checkNameIsFree(ctx context.Context, c Config) error {
+	all, err := view(s.opts.Machine, foldersOf)
+	if err != nil {
+		return err
+	}
+	var records []command.Keeper
+	for _, f := range all {
+		records = append(records, f.Records()...)
+	}
+	i := slices.IndexFunc(records, func(k command.Keeper) bool {
+		return k.IsBackup() && k.Name == c.Name && k.Writer != s.self && s.opts.Members.IsMember(k.Writer)
+	})
+	if i < 0 {
+		return nil
+	}
+	if c.Key != "" {
+		owner, err := repository.ReadOwner(ctx, s.backupOptions(c))
+		if err != nil {
+			return connectError(c, err)
+		}
+		if owner.Name == c.Name {
+			return nil
+		}
+	}
+	return api.Failf("the name %q is taken by a backup that %s makes", c.Name, s.opts.Members.Title(records[i].Writer)).
+		WithHint("choose another name, or give the location and the recovery key of that backup to take it over")
 }
 
 func nameTaken(by *backup) error {

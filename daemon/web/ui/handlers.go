@@ -167,7 +167,7 @@ func (h handlers) status(ctx context.Context, r api.StatusRequest) (statusRespon
 	}
 	messages := statusMessages{
 		Tolerance: textOf(st.Cluster.Tolerance), Upgrade: textOf(st.Cluster.Upgrade),
-		QuorumAdvice: textOf(summary.QuorumAdvice(st.Cluster)), Folders: map[string][]*text{},
+		QuorumAdvice: textOf(summary.WithMachineTitles(st.Cluster.Nodes, summary.QuorumAdvice(st.Cluster))[0]), Folders: map[string][]*text{},
 		Relay: textOf(st.Node.Relay.Problem()), MissingCopies: map[string]*text{},
 	}
 	for i := range st.Folders {

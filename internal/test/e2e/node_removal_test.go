@@ -305,7 +305,8 @@ func TestForcedRemovalReportsPendingReplication(t *testing.T) {
 		t.Errorf("node rm does not report the failed re-replication: %s", r.Stderr)
 	}
 	lockstep(t, ctx, remaining, 0, "machine", "rm", leaving.Name, "--force")
-	if out := lockstep(t, ctx, remaining, 0, "status").Stdout; !strings.Contains(strings.Join(strings.Fields(out), " "), "history from revision 1 on has 0 of 1 confirmed copies") {
+	out := strings.Join(strings.Fields(lockstep(t, ctx, remaining, 0, "status").Stdout), " ")
+	if !strings.Contains(out, "history is not safely stored anywhere") || strings.Contains(out, "recent history") {
 		t.Errorf("status:\n%s", out)
 	}
 }

@@ -192,3 +192,14 @@ func Claim(ctx context.Context, o Options, owner Owner) (Owner, error) {
 	owner.ID = old.ID
 	return owner, c.writeDocument(ctx, document{Object: ownerName, Owner: owner})
 }
+
+// ReadOwner returns the owner of an existing repository, and changes nothing.
+func ReadOwner(ctx context.Context, o Options) (Owner, error) {
+	c, err := newClient(o)
+	if err != nil {
+		return Owner{}, err
+	}
+	defer c.close()
+	owner, _, err := c.readOwner(ctx)
+	return owner, err
+}

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import {
   ago,
   bytes,
+  byWhom,
   capitalize,
   count,
   inputTime,
@@ -74,4 +75,11 @@ test("a machine's name can be typed as it was written", () => {
   assert.ok(spellsName("Zoë’s großer PC", "zoes-grosser-pc"));
   for (const typed of ["", "home", "home nas 2", "home nas 王"]) assert.ok(!spellsName(typed, "home-nas"), typed);
   assert.ok(!spellsName("", ""));
+  assert.ok(spellsName("家里的服务器", "家里的服务器"));
+});
+
+test("a change's machine is named as it was written", () => {
+  assert.equal(byWhom({ node: "home-nas", node_title: "Home NAS" }), "on Home NAS");
+  assert.equal(byWhom({ node: "laptop" }), "on laptop");
+  assert.equal(byWhom({ node: "sam.phone", by: "Sam (phone)" }), "by Sam (phone)");
 });

@@ -4,7 +4,7 @@ import { count, dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { browserIcon, deviceTitle, isComputer, writtenName } from "../lib/person.js";
 import { titleOf } from "../lib/session.js";
-import { live } from "../lib/status.js";
+import { live, machineTitle } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { AppLogin, ComputerSteps, SystemField } from "./apps.js";
@@ -68,7 +68,7 @@ export function DeviceRow({ device, people, changed }) {
   const facts = [
     person && `Belongs to ${writtenName(person, people)}`,
     !person && folders.map(({ name, write }) => titleOf(name) + (write ? "" : " (read only)")).join(", "),
-    `Added by ${device.added_by ? writtenName(device.added_by, people) : device.created_by}, ${dateTime(device.created)}`,
+    `Added by ${device.added_by ? writtenName(device.added_by, people) : machineTitle(device.created_by)}, ${dateTime(device.created)}`,
     links > 0 && count(links, "link"),
     last_contact && `Last contact ${dateTime(last_contact)}`,
   ];

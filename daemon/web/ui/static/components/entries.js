@@ -1,5 +1,5 @@
 // The parts of a list of files: its table, search box, selection and pages.
-import { bytes, dateTime, number } from "../lib/format.js";
+import { authorOf, bytes, dateTime, number } from "../lib/format.js";
 import { useDebounced } from "../lib/hooks.js";
 import { PAGE_SIZE } from "../lib/listing.js";
 import { onLongPress } from "../lib/longpress.js";
@@ -250,7 +250,7 @@ export function EntryTable({ event, anonymous, select, order = "", onOrder, chil
  * @param {Children} props.children its actions
  */
 export function EntryRow({ entry, label, href, select, gestures, notHere, children }) {
-  const { by, node, queued } = entry.deleted ?? entry;
+  const change = entry.deleted ?? entry;
   const size = entry.kind === "file" && bytes(entry.size);
   return html`<tr ...${gestures}>
     <td>
@@ -262,14 +262,16 @@ export function EntryRow({ entry, label, href, select, gestures, notHere, childr
             <${href ? "a" : "span"} href=${href}>${label}<//>
             ${notHere && html`<${Badge} label="Not on this machine" />`}
             ${entry.provisional && html`<${Provisional} />`}
-            <small class="narrow">${[size, dateOf(entry), queued && "queued"].filter(Boolean).join(" · ")}</small>
+            <small class="narrow"
+              >${[size, dateOf(entry), change.queued && "queued"].filter(Boolean).join(" · ")}</small
+            >
           </div>
         </div>
       </div>
     </td>
     <td class="wide numeric">${size}</td>
     <td class="wide">${dateOf(entry)}</td>
-    <td class="wide author">${by ?? node}${queued && " (queued)"}</td>
+    <td class="wide author">${authorOf(change)}${change.queued && " (queued)"}</td>
     <td class="numeric">${children}</td>
   </tr>`;
 }

@@ -3,7 +3,7 @@ import { call } from "../lib/api.js";
 import { dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { titleOf } from "../lib/session.js";
-import { live } from "../lib/status.js";
+import { live, machineTitle } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify } from "./actions.js";
 import { useSuggestedDirectory } from "./addfolder.js";
@@ -31,7 +31,7 @@ export function Invites({ status }) {
     html`<li key=${id}>
       <div class="grow">
         <span class="title">Invite ${id}</span>
-        <p class="muted">Created on ${node}, ${dateTime(created)} · Expires ${dateTime(expires)}</p>
+        <p class="muted">Created on ${machineTitle(node)}, ${dateTime(created)} · Expires ${dateTime(expires)}</p>
       </div>
       <${Button} class="danger" aria-label="Revoke invite ${id}" action=${() => revoke(id)}>Revoke<//>
     </li>`;
@@ -87,7 +87,7 @@ export function InviteDialog({ isForFormerMachine }) {
         <${Command} key=${place} text=${command(token)} />
       <//>`;
   return html`<${Dialog} title="Invite a machine">
-    ${joined ? html`<${Notice} role="status">${joined.name} has joined.<//>` : html`<${Loaded} from=${invite}>${instructions}<//>`}
+    ${joined ? html`<${Notice} role="status">${machineTitle(joined.name)} has joined.<//>` : html`<${Loaded} from=${invite}>${instructions}<//>`}
   <//>`;
 }
 

@@ -2,7 +2,7 @@
 import { call } from "../lib/api.js";
 import { dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
-import { live } from "../lib/status.js";
+import { live, machineTitle } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Actions, Card, Checkbox, ErrorNotice, Field, Loaded, Notice, Sentence, Warning } from "./basic.js";
@@ -63,7 +63,7 @@ export function Serving({ served_by, warnings = [], turnOn }) {
       ${!remedy && turnOn && html`<${Actions} actions=${actions} />`}
     <//>`;
   }
-  const site = served_by && html`<p class="muted">Served by ${served_by.machine} at ${served_by.url}</p>`;
+  const site = served_by && html`<p class="muted">Served by ${machineTitle(served_by.machine)} at ${served_by.url}</p>`;
   return html`${site}${warnings.map(warning)}`;
 }
 

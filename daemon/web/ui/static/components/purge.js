@@ -3,7 +3,7 @@ import { call } from "../lib/api.js";
 import { bytes, count, dateTime, number } from "../lib/format.js";
 import { Store, useLoad, useStore } from "../lib/hooks.js";
 import { baseName, display, pathOf, target } from "../lib/path.js";
-import { shareOf } from "../lib/status.js";
+import { machineTitle, shareOf } from "../lib/status.js";
 import { html, useEffect, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Badge, Card, Field, Loaded, Notice, Sentence } from "./basic.js";
@@ -114,7 +114,7 @@ function purgeRow(purge) {
   return html`<li>
     <div class="grow">
       <span class="title">${purge.destroyed ? purge.folder : display(pathOf(purge))}</span>
-      <p class="muted">${what} · ${dateTime(purge.time)} · ${purge.node}</p>
+      <p class="muted">${what} · ${dateTime(purge.time)} · ${machineTitle(purge.node)}</p>
       ${!purge.erased_everywhere && html`<${Remaining} of=${purge} />`}
     </div>
     ${purge.destroyed && !purge.erased && html`<a class="button" href="#/checkpoints">Open checkpoints</a>`}
@@ -159,7 +159,7 @@ export function RemovedFolders({ folders }) {
     html`<li key=${folder.id}>
       <div class="grow">
         <span class="title">${folder.title ?? folder.name}</span>
-        <p class="muted">Removed on ${folder.node} · can be restored until ${dateTime(folder.expires)}</p>
+        <p class="muted">Removed on ${machineTitle(folder.node)} · can be restored until ${dateTime(folder.expires)}</p>
       </div>
       <div class="inline">
         <${Button} icon="rotate-ccw" action=${() => openDialog(RestoreDialog, { folder, changed: reload })}>Restore<//>

@@ -1,6 +1,6 @@
 // The latest changes in all folders.
 import { call } from "../lib/api.js";
-import { briefTime, count, isLater } from "../lib/format.js";
+import { authorOf, briefTime, count, isLater } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { loadPage } from "../lib/listing.js";
 import { baseName, parentOf, pathOf, target } from "../lib/path.js";
@@ -68,7 +68,7 @@ function Change({ change }) {
     title=${nameOf(path)}
     href=${folderURL(change.folder, isDeleted ? "versions" : tab, path)}
     place=${placeOf(change.folder, parentOf(path))}
-    facts=${[`${whatHappened(change)} by ${change.by ?? change.node}`, briefTime(change.saved ?? change.time)]}
+    facts=${[`${whatHappened(change)} by ${authorOf(change)}`, briefTime(change.saved ?? change.time)]}
   >
     <${Undo} change=${change} path=${pathOf(change)} subject=${nameOf(path)} />
   <//>`;
@@ -95,7 +95,7 @@ function Burst({ change }) {
     title=${title}
     href=${isDeleted ? folderURL(folder, "deleted") : folderURL(folder, "files", path)}
     place=${placeOf(folder, path)}
-    facts=${[`${verbs[action]} by ${change.by ?? change.node}`, briefTime(change.saved ?? change.time)]}
+    facts=${[`${verbs[action]} by ${authorOf(change)}`, briefTime(change.saved ?? change.time)]}
   >
     ${remedy()}
   <//>`;

@@ -3,7 +3,7 @@ import { call } from "../lib/api.js";
 import { spellsName } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { titleOf } from "../lib/session.js";
-import { live } from "../lib/status.js";
+import { live, machineTitle } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, openDialog } from "./actions.js";
 import { Explained, Field, Loaded, Notice } from "./basic.js";
@@ -27,7 +27,11 @@ export function LostMachine({ status: { cluster, messages } }) {
   const lost = missing.find(({ server }) => server) ?? missing[0];
   // A machine that turns this one away has probably recovered already, and a second recovery would split them.
   const isTurnedAway = cluster.nodes?.some(({ connection }) => connection?.cause?.code === "not_recognized");
-  const carryOn = { op: "recover", lead: "if it is gone for good", label: `Carry on without ${lost?.name}…` };
+  const carryOn = {
+    op: "recover",
+    lead: "if it is gone for good",
+    label: `Carry on without ${machineTitle(lost?.name)}…`,
+  };
   // A machine that was recovered from a backup has a new identity, so the others cannot tell that it is back.
   const joinAgain = { op: "join", lead: "if you have recovered a new server from a backup", label: "Join again…" };
   const actions = lost && !isTurnedAway ? [carryOn, joinAgain] : [joinAgain];
@@ -52,9 +56,10 @@ export function RecoverDialog() {
   const [stolen, setStolen] = useState(false);
   const preview = useLoad((signal) => call("recover", { dry_run: true }, signal));
   const lost = preview.data?.lost;
+  const lostTitle = machineTitle(lost);
   async function recover() {
     const wasServer = live.value.status?.cluster.nodes?.some(({ name, server }) => server && name === lost);
-    const result = { ...(await call("recover", { remove_others: stolen })), lost };
+    const result = { ...(await call("recover", { remove_others: stolen })), lost: lostTitle };
     await recovered(lost);
     openDialog(RecoveredDialog, { result, wasServer });
     return false;
@@ -62,12 +67,12 @@ export function RecoverDialog() {
   /** @param {Api.LostBackup} remote */
   const mayBeNewer = ({ name, writer }) =>
     html`<p>
-      If ${writer} received files while it was alone, the backup ${name} may have them. You get them back when you
-      reconnect it, in the last step.
+      If ${machineTitle(writer)} received files while it was alone, the backup ${name} may have them. You get them back
+      when you reconnect it, in the last step.
     </p>`;
   /** @param {Api.RecoverResult} plan */
   const describe = ({ unreachable, following, suspended_shares, lost_folders, lost_remotes }) =>
-    html`<p><strong>This machine cannot reach ${unreachable?.join(", ")}.</strong></p>
+    html`<p><strong>This machine cannot reach ${unreachable?.map(machineTitle).join(", ")}.</strong></p>
       <p>${mayBeAway}.</p>
       <p>
         Otherwise, first switch on every machine that still works. Files and older versions that only the unreachable
@@ -76,21 +81,21 @@ export function RecoverDialog() {
       ${lost_folders && html`<p>No remaining machine syncs or stores these folders: ${lost_folders.map(titleOf).join(", ")}.</p>`}
       <label class="check">
         <input type="checkbox" checked=${stolen} onChange=${() => setStolen(!stolen)} />
-        Could someone else have it? Lock ${lost} out. Each of your other machines then needs a new invite.
+        Could someone else have it? Lock ${lostTitle} out. Each of your other machines then needs a new invite.
       </label>
-      ${following && !stolen && html`<p>These machines will follow by themselves: ${following.join(", ")}.</p>`}
+      ${following && !stolen && html`<p>These machines will follow by themselves: ${following.map(machineTitle).join(", ")}.</p>`}
       ${suspended_shares && html`<p>All shares will be suspended, and you can then resume each.</p>`}
       ${lost_remotes?.map(mayBeNewer)}
       <${Field}
-        label="If ${lost} is gone for good, type its name"
+        label="If ${lostTitle} is gone for good, type its name"
         value=${typed}
         onValue=${setTyped}
         required
-        help=${typed && !confirmed ? `To go on, type “${lost}”.` : undefined}
+        help=${typed && !confirmed ? `To go on, type “${lostTitle}”.` : undefined}
       />`;
-  const confirmed = spellsName(typed, lost ?? "");
+  const confirmed = spellsName(typed, lost ?? "") || spellsName(typed, lostTitle);
   return html`<${Dialog}
-    title="Is ${lost ?? "a machine"} gone for good?"
+    title="Is ${lostTitle || "a machine"} gone for good?"
     submit="Recover"
     danger
     action=${recover}
@@ -112,7 +117,10 @@ export function LockOutDialog() {
   }
   /** @param {Api.RecoverResult} plan */
   const describe = ({ others, suspended_shares, lost_folders }) =>
-    html`<p><strong>This locks out ${others?.join(", ")}.</strong> Each then needs a new invite from this machine.</p>
+    html`<p>
+        <strong>This locks out ${others?.map(machineTitle).join(", ")}.</strong> Each then needs a new invite from this
+        machine.
+      </p>
       <p>Do this on one machine only. Files and older versions that only the others have will be missing.</p>
       ${lost_folders && html`<p>This machine does not sync or store these folders: ${lost_folders.map(titleOf).join(", ")}.</p>`}
       ${suspended_shares && html`<p>All shares will be suspended, and you can then resume each.</p>`}
@@ -135,7 +143,7 @@ function RecoveredDialog({ result, wasServer }) {
         ? html`<p>All other machines are locked out. Invite each one that you trust again, under Machines.</p>`
         : html`<p>If ${result.lost} comes back, it rejoins as an ordinary machine, and not as a server.</p>`
     }
-    ${result.following && html`<p>Leave ${result.following.join(", ")} on, to follow within a minute.</p>`}
+    ${result.following && html`<p>Leave ${result.following.map(machineTitle).join(", ")} on, to follow within a minute.</p>`}
     ${wasServer && html`<p>When you have a new server, invite it under Machines, and say that it stays on.</p>`}
     <${RelayAdvice} name=${result.lost} reasons=${result.relay} />
     <${ResumeShares} formerURL=${result.public_url} next=${comeBack} />

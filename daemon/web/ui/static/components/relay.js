@@ -1,7 +1,7 @@
 // The relay that is not a member: its state, and the dialogs that start and stop using it.
 import { call } from "../lib/api.js";
 import { useStore } from "../lib/hooks.js";
-import { live } from "../lib/status.js";
+import { live, machineTitle } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Actions, Card, Field, Notice, Sentence } from "./basic.js";
@@ -26,8 +26,8 @@ export function RelayCard({ status }) {
   const problem = status.messages.relay;
   const state = html`<${Sentence} text=${relay.message} /><${Sentence} text=${problem?.hint} />
     <${Actions} actions=${problem?.actions} />`;
-  const site =
-    status.cluster.nodes?.find(({ id }) => id === relay.web_key)?.name ?? "a machine that is not one of yours";
+  const member = status.cluster.nodes?.find(({ id }) => id === relay.web_key);
+  const site = machineTitle(member?.name) || "a machine that is not one of yours";
   return html`<${Card} title="Relay" actions=${actions}>
     <div class="stack padded">
       ${problem ? html`<${Notice} tone="warn">${state}<//>` : html`<p>${state}</p>`}

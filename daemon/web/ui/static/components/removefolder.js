@@ -1,11 +1,13 @@
 // Removing a folder from all machines.
 import { call } from "../lib/api.js";
 import { useLoad } from "../lib/hooks.js";
+import { writtenName } from "../lib/person.js";
 import { navigate } from "../lib/router.js";
 import { titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, notifyFailure, openDialog } from "./actions.js";
 import { Loaded } from "./basic.js";
+import { usePeople } from "./terms.js";
 
 /** @param {{name: string}} props */
 export function RemoveEverywhereButton({ name }) {
@@ -14,9 +16,11 @@ export function RemoveEverywhereButton({ name }) {
 }
 
 /** @param {Api.FolderRemoveResult} preview */
-function describe({ path, private_to, guests }) {
+function Consequences({ path, private_to, person_title, guests }) {
+  const people = usePeople();
+  const losers = guests?.map((name) => writtenName(name, people));
   const stays = private_to
-    ? `This is ${titleOf(private_to)}’s own folder, which is normally in no directory. Then none of its files stay.`
+    ? `This is ${person_title ?? private_to}’s own folder, which is normally in no directory. Then none of its files stay.`
     : html`The files in its directory on each machine${path && html`, such as <code>${path}</code> here`}. They no
       longer sync.`;
   return html`<p><strong>What stays:</strong> ${stays}</p>
@@ -24,8 +28,11 @@ function describe({ path, private_to, guests }) {
       <strong>What is lost after 30 days:</strong> Its earlier versions and deleted files, and any files that no machine
       has in its directory. Until then, you can restore the folder under Activity.
     </p>
-    ${guests && html`<p><strong>What ends now:</strong> The access of ${guests.join(", ")}, even if you restore the folder.</p>`}`;
+    ${losers && html`<p><strong>What ends now:</strong> The access of ${losers.join(", ")}, even if you restore the folder.</p>`}`;
 }
+
+/** @param {Api.FolderRemoveResult} preview */
+const describe = (preview) => html`<${Consequences} ...${preview} />`;
 
 /** @param {{name: string}} props */
 export function RemoveEverywhereDialog({ name }) {

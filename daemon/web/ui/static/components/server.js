@@ -1,5 +1,6 @@
 // The questions that make a machine a server, in set-up and in its settings.
 import { call } from "../lib/api.js";
+import { machineTitle } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { Field } from "./basic.js";
@@ -54,7 +55,7 @@ export const StaysOnField = (props) =>
 /** @param {Answer & {first: Api.ClusterMember}} props */
 export const ReplacesField = ({ first, ...props }) =>
   html`<${YesNoField}
-    label="Does it replace ${first.name}?"
+    label="Does it replace ${machineTitle(first.name)}?"
     no="No, both are servers"
     yes="Yes, it is the only server"
     help="With two servers, you cannot rely on either to work alone."
@@ -66,7 +67,7 @@ function SecondServerDialog({ id, first }) {
   const [replaces, setReplaces] = useState(false);
   const save = () => call("node/set", { name: id, server: "true", only_server: replaces });
   return html`<${Dialog} title="Make this machine a server" submit="Save" action=${save}>
-    <p>${first.name} is already your server.</p>
+    <p>${machineTitle(first.name)} is already your server.</p>
     <${ReplacesField} first=${first} value=${replaces} onValue=${setReplaces} />
   <//>`;
 }
@@ -81,7 +82,7 @@ export function ServerDialog({ members }) {
     await call("node/set", { name: id, server: "true" });
     return false;
   }
-  const names = Object.fromEntries(members.map((member) => [member.id, member.name]));
+  const names = Object.fromEntries(members.map((member) => [member.id, machineTitle(member.name)]));
   return html`<${Dialog} title="First choose a server" submit="Make it the server" action=${save}>
     <p>A person’s own folder is stored on a machine that stays on, so that their phone can always reach it.</p>
     <${Field}

@@ -7,7 +7,7 @@ import { useLoad } from "../lib/hooks.js";
 import { fromRaw, parentOf } from "../lib/path.js";
 import { folderURL, route } from "../lib/router.js";
 import { folderNamed } from "../lib/session.js";
-import { live, statusOf } from "../lib/status.js";
+import { live, machineTitle, statusOf } from "../lib/status.js";
 import { html } from "../lib/view.js";
 import { ReconnectDialog, RemoveDialog as RemoveBackupDialog } from "../pages/backup.js";
 import { MachineDialog, RemoveDialog as RemoveMachineDialog } from "../pages/machines.js";
@@ -183,7 +183,7 @@ const places = {
 function elsewhere({ machines, place }) {
   if (place) return place;
   if (!machines?.length || machines.includes(live.value.status?.node.name ?? "")) return "";
-  return `on ${machines.map((name) => `"${name}"`).join(" or ")}`;
+  return `on ${machines.map((name) => `"${machineTitle(name)}"`).join(" or ")}`;
 }
 
 /**

@@ -3,6 +3,7 @@ import { call } from "../lib/api.js";
 import { dateTime } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { deviceTitle, hasOnlyPausedDevices, isLockedOut, linkTitle, writtenName } from "../lib/person.js";
+import { machineTitle } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, notifyFailure, openDialog } from "./actions.js";
 import { Checkbox, Notice } from "./basic.js";
@@ -53,7 +54,7 @@ async function suspendedOfPeople(people, signal) {
       person: person.name,
       key: `device ${device.name}`,
       text: `${who}’s device “${deviceTitle(device)}”`,
-      origin: `Added by ${device.added_by ? writtenName(device.added_by, [person]) : device.created_by}, ${dateTime(device.created)}`,
+      origin: `Added by ${device.added_by ? writtenName(device.added_by, [person]) : machineTitle(device.created_by)}, ${dateTime(device.created)}`,
       resume: () => call("share/set", { folder: person.own.name, name: device.name, resume: true }),
     }));
     // A link whose file was replaced needs a look at that file, which this list cannot give.
@@ -65,7 +66,7 @@ async function suspendedOfPeople(people, signal) {
       // The title of a link into the own folder could give away the name of a private file.
       text: `${who}’s link “${folder === person.own.name ? name : linkTitle({ folder, label, path })}”`,
       link: { folder, name },
-      origin: `Made by ${device ? writtenName(device, [person]) : created_by}, ${dateTime(created)}`,
+      origin: `Made by ${device ? writtenName(device, [person]) : machineTitle(created_by)}, ${dateTime(created)}`,
       resume: () => call("share/set", { folder, name, resume: true }),
     }));
     return [...folders, ...devices, ...links];

@@ -59,10 +59,10 @@ export const usePeople = () => useLoad((signal) => call("people", {}, signal)).d
 export const titleIn = ({ name, title }) => title || name;
 
 /**
- * ownerOf names the person whose private folder this is. A folder that was made for them has their name as its title.
- * @param {{name: string, title?: string, private_to?: string}} folder
+ * ownerOf names the person whose private folder this is.
+ * @param {{private_to?: string, person_title?: string}} folder
  */
-export const ownerOf = (folder) => (folder.private_to === folder.name ? titleIn(folder) : (folder.private_to ?? ""));
+export const ownerOf = (folder) => folder.person_title ?? folder.private_to ?? "";
 
 /** @param {Rights} rights */
 export const foldersOf = (rights) => [...rights].map(([name, right]) => ({ name, write: right === "write" }));

@@ -1,5 +1,6 @@
 import { call } from "../lib/api.js";
 import { useLoad } from "../lib/hooks.js";
+import { machineTitle } from "../lib/status.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { ErrorNotice, Notice, Sentence } from "./basic.js";
@@ -15,7 +16,7 @@ export function Upgrade({ status }) {
   if (!messages.upgrade) return null;
   const self = cluster.nodes?.find((member) => member.id === node.id);
   const canFinish = (self?.max_level ?? 0) > (cluster.level ?? 0);
-  const waitsFor = cluster.upgrade?.nodes?.join(", ");
+  const waitsFor = cluster.upgrade?.nodes?.map(machineTitle).join(", ");
   const label = waitsFor ? `Go on without ${waitsFor}…` : "Finish the upgrade…";
   const next = canFinish
     ? html`<button type="button" onClick=${() => openDialog(FinishDialog)}>${label}</button>`

@@ -118,11 +118,19 @@ export function isLater(a, b) {
  */
 export const revisionTitle = ({ revision, queued }) => (queued ? "Queued save" : `Revision ${revision}`);
 
+/** @typedef {{by?: string, node: string, node_title?: string}} Authored */
+
+/**
+ * authorOf names the person or the machine that made a change.
+ * @param {Authored} change
+ */
+export const authorOf = ({ by, node, node_title }) => by ?? node_title ?? node;
+
 /**
  * byWhom names the author of a change, as in "by Sam (Work PC)" or "on laptop".
- * @param {{by?: string, node: string}} change
+ * @param {Authored} change
  */
-export const byWhom = ({ by, node }) => (by ? `by ${by}` : `on ${node}`);
+export const byWhom = (change) => `${change.by ? "by" : "on"} ${authorOf(change)}`;
 
 // These are the letters that the daemon's package spelling replaces, apart from those with an accent.
 /** @type {Record<string, string>} */

@@ -16,6 +16,13 @@ export const THROUGHPUT_WINDOW = 120_000;
  */
 export const live = new Store(/** @type {Live} */ ({ status: null, error: null, samples: [] }));
 
+/**
+ * machineTitle returns a machine's name as it was written, such as "Home NAS" for "home-nas".
+ * @param {string} [name]
+ */
+export const machineTitle = (name = "") =>
+  live.value.status?.cluster.nodes?.find((member) => member.name === name)?.title ?? name;
+
 /** @param {number} ms */
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 

@@ -9,6 +9,7 @@ import { call, token } from "../lib/api.js";
 import { ago, bytes, count, dateTime, day } from "../lib/format.js";
 import { Store, useStore } from "../lib/hooks.js";
 import { titleOf } from "../lib/session.js";
+import { machineTitle } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 
 /** @typedef {Api.BackupKeyResult & {versioned?: boolean}} Added */
@@ -96,10 +97,11 @@ const troubles = {
 
 /** @param {Api.Backup} backup */
 function troubleOf({ state, cause, writer }) {
-  if (state === "unplugged") return `It catches up when you plug it into ${writer}`;
+  if (state === "unplugged") return `It catches up when you plug it into ${machineTitle(writer)}`;
   if (!cause) return "";
-  if (cause.code === "remote_overdue") return `It catches up while ${writer} is on, connected and not paused`;
-  return troubles[cause.code] ?? cause.detail ?? `The Backup page of ${writer} says why`;
+  if (cause.code === "remote_overdue")
+    return `It catches up while ${machineTitle(writer)} is on, connected and not paused`;
+  return troubles[cause.code] ?? cause.detail ?? `The Backup page of ${machineTitle(writer)} says why`;
 }
 
 /** @param {{backup: Api.Backup, status: Api.StatusResponse}} props */
@@ -108,7 +110,9 @@ function BackupRow({ backup, status }) {
   const badge = states[cause?.code ?? ""] ?? states[state];
   // Only the machine that makes a backup knows where it is, and has its credentials.
   const isMadeHere = Boolean(url);
-  const maker = isMadeHere ? "Made by this machine" : `Made by ${writer}, where you can test or remove it`;
+  const maker = isMadeHere
+    ? "Made by this machine"
+    : `Made by ${machineTitle(writer)}, where you can test or remove it`;
   const facts = [url, maker, stored_bytes && bytes(stored_bytes)];
   const age = saved && html`<p title=${dateTime(saved)}>Newest copy: ${ago(saved)}</p>`;
   const needsChange = state === "failed" || state === "unplugged";
@@ -125,7 +129,8 @@ function BackupRow({ backup, status }) {
     <span class="tile neutral"><${Icon} name="hard-drive" /></span>
     <div class="grow">
       <div class="inline"><span class="title">${name}</span><${Badge} ...${badge} /></div>
-      ${age} ${backup.only_copy && html`<p>It has the only copy of the folders that ${writer} does not sync.</p>`}
+      ${age}
+      ${backup.only_copy && html`<p>It has the only copy of the folders that ${machineTitle(writer)} does not sync.</p>`}
       <p class="muted">${facts.filter(Boolean).join(" · ")}</p>
       <p><${Sentence} text=${troubleOf(backup)} /></p>
     </div>
@@ -225,8 +230,8 @@ function AddDialog({ status, existing }) {
   const server = soleServer(status.cluster);
   const serverIsBetter = !existing && server && server.id !== status.node.id;
   const advice = html`<${Notice}>
-    This machine, ${status.node.name}, would make the backup, and only while it is on. Your server ${server?.name} is
-    the better place: open Lockstep there to add it.
+    This machine, ${machineTitle(status.node.name)}, would make the backup, and only while it is on. Your server
+    ${machineTitle(server?.name)} is the better place: open Lockstep there to add it.
   <//>`;
   const nameField = html`<${Field} label="Name" placeholder=${suggested} value=${typedName} onValue=${setTypedName} />`;
   const keyField = html`<${RecoveryKeyField} value=${key} onValue=${setKey} required=${false} />`;

@@ -6,7 +6,7 @@ import { EntryRow, EntryTable, labelWithin, ListingPager, useSearch } from "../c
 import { Breadcrumbs, loadLog } from "../components/history.js";
 import { PrivateGate } from "../components/private.js";
 import { call, download } from "../lib/api.js";
-import { bytes, capitalize, count, dateTime, number } from "../lib/format.js";
+import { authorOf, bytes, capitalize, count, dateTime, number } from "../lib/format.js";
 import { useDebounced, useLoad, usePages } from "../lib/hooks.js";
 import { useListing } from "../lib/listing.js";
 import { baseName, display, pathOf, revision, target } from "../lib/path.js";
@@ -177,7 +177,7 @@ function Revisions({ target, shown, urlOf }) {
       <td>
         <a href=${urlOf(commit.revision)} onClick=${() => scrollTo(0, 0)}>Revision ${commit.revision}</a>
         <p class="muted">
-          ${dateTime(commit.time)} · ${commit.by ?? commit.node} ${commit.tally && ` · ${sizeOf(commit.tally)}`}
+          ${dateTime(commit.time)} · ${authorOf(commit)} ${commit.tally && ` · ${sizeOf(commit.tally)}`}
         </p>
       </td>
       <td class="numeric">${commit.revision === shown && html`<${Badge} tone="info" label="Shown" />`}</td>

@@ -5,6 +5,7 @@ import { call } from "../lib/api.js";
 import { capitalize } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { titleOf } from "../lib/session.js";
+import { machineTitle } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 
 /** @type {Record<string, {tone: string, label: string}>} */
@@ -24,7 +25,10 @@ export function Diagnostics({ status }) {
     html`<ul class="rows">
       ${Object.keys(levels).flatMap((level) => findings?.filter((finding) => finding.level === level).map(findingRow))}
     </ul>`;
-  return html`<${PageHeader} title="Diagnostics" subtitle="Lockstep ${status.node.version} on ${status.node.name}">
+  return html`<${PageHeader}
+      title="Diagnostics"
+      subtitle="Lockstep ${status.node.version} on ${machineTitle(status.node.name)}"
+    >
       <${Button} icon="refresh-cw" action=${() => setRun(run + 1)}>Check again<//>
     <//>
     <${ThroughputChart} />

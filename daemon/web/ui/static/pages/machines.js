@@ -13,7 +13,7 @@ import { Upgrade } from "../components/upgrade.js";
 import { call } from "../lib/api.js";
 import { dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
-import { live } from "../lib/status.js";
+import { live, machineTitle } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { dataAtRisk, LeaveDialog, SuspendedShares } from "./setup.js";
 
@@ -37,18 +37,21 @@ export function Machines({ status }) {
       </p>
       ${member.id === status.node.id && mapping && html`<p class="muted"><${Sentence} text=${mapping.message} /></p>`}`;
     return html`<${MachineRow} key=${member.id} member=${member} status=${status} details=${details}>
-      <button aria-label="Settings of ${member.name}" onClick=${() => openDialog(MachineDialog, { member })}>
+      <button
+        aria-label="Settings of ${machineTitle(member.name)}"
+        onClick=${() => openDialog(MachineDialog, { member })}
+      >
         Settings
       </button>
       ${member.id === status.node.id && html`<button class="danger" onClick=${() => openDialog(LeaveDialog)}>Leave…</button>`}
-      ${member.id !== status.node.id && html`<button class="danger" aria-label="Remove ${member.name}" onClick=${() => openDialog(RemoveDialog, { member })}>Remove</button>`}
+      ${member.id !== status.node.id && html`<button class="danger" aria-label="Remove ${machineTitle(member.name)}" onClick=${() => openDialog(RemoveDialog, { member })}>Remove</button>`}
     <//>`;
   }
   /** @param {Member} member */
   function voteRow({ id, name, role }) {
     const vote = role === "voter" ? "Voter" : "Does not vote";
     return html`<li key=${id}>
-      <span class="grow">${name}</span>${name === cluster.leader ? "Voter and leader" : vote}
+      <span class="grow">${machineTitle(name)}</span>${name === cluster.leader ? "Voter and leader" : vote}
     </li>`;
   }
   return html`<${PageHeader} title="Machines" subtitle="Every machine here can read and change every folder."
@@ -84,7 +87,7 @@ function describeConnection({ connection, online, last_seen }) {
   if (!online) return last_seen ? `Last seen ${dateTime(last_seen)}` : "Not connected";
   // Unlike the address of a relay, the name of a machine has no colon.
   const through = connection?.via?.includes(":") ? "Through the relay at" : "Relayed through";
-  const route = connection?.route === "relayed" ? `${through} ${connection.via}` : "Direct connection";
+  const route = connection?.route === "relayed" ? `${through} ${machineTitle(connection.via)}` : "Direct connection";
   return connection?.rtt_s ? `${route} · ${Math.ceil(connection.rtt_s * 1000)} ms` : route;
 }
 
@@ -94,7 +97,7 @@ function MachineRow({ member, status, details, children }) {
     <span class="tile neutral"><${Icon} name="laptop" /></span>
     <div class="grow">
       <div class="inline">
-        <span class="title">${member.name}</span>
+        <span class="title">${machineTitle(member.name)}</span>
         ${member.server && html`<${Badge} label="Server" />`}
         <span class="live"
           ><${Badge} tone=${member.online ? "good" : "neutral"} label=${member.online ? "Online" : "Offline"}
@@ -155,10 +158,10 @@ export function MachineDialog({ member, asServer = member.server }) {
     if (vote !== member.vote) request.vote = vote;
     if (address) request.addresses = [address.trim()];
     await call("node/set", request);
-    notify(`Saved the settings of ${member.name}`);
+    notify(`Saved the settings of ${machineTitle(member.name)}`);
   }
   return html`<${Dialog}
-    title="Settings of ${member.name}"
+    title="Settings of ${machineTitle(member.name)}"
     submit="Save"
     action=${save}
     disabled=${vote === member.vote && !address && !serverChanged}
@@ -183,17 +186,18 @@ export function RemoveDialog({ member }) {
   const preview = useLoad((signal) => call("node/rm", { name: member.id, force: true, dry_run: true }, signal));
   const [force, setForce] = useState(false);
   async function remove() {
+    const name = member.title ?? member.name;
     const { admitted, relay, warnings } = await call("node/rm", { name: member.id, force });
-    if (!admitted?.length && !relay) return reportRevoked(`Removed ${member.name}`, { warnings });
-    notify(`Removed ${member.name}`);
-    openDialog(RemovedDialog, { name: member.name, admitted, relay, warnings });
+    if (!admitted?.length && !relay) return reportRevoked(`Removed ${name}`, { warnings });
+    notify(`Removed ${name}`);
+    openDialog(RemovedDialog, { name, admitted, relay, warnings });
     return false;
   }
   const invitees = preview.data?.admitted ?? [];
   const risks = preview.data ? dataAtRisk(preview.data) : [];
   const lost = preview.data?.files_at_risk?.length ? "files" : "versions";
   return html`<${Dialog}
-    title="Remove ${member.name}?"
+    title="Remove ${machineTitle(member.name)}?"
     submit="Remove"
     danger
     action=${remove}
@@ -203,7 +207,7 @@ export function RemoveDialog({ member }) {
     <${ErrorNotice} error=${preview.error} retry=${preview.reload} />
     <${LostSite} url=${preview.data?.public_url} />
     <${SuspendedShares} shares=${preview.data?.suspended_shares} />
-    ${invitees.length > 0 && html`<p>These machines joined through it, and keep their access: ${invitees.map(({ name }) => name).join(", ")}.</p>`}
+    ${invitees.length > 0 && html`<p>These machines joined through it, and keep their access: ${invitees.map(({ name }) => machineTitle(name)).join(", ")}.</p>`}
     ${
       risks.length > 0 &&
       html`<${Notice} tone="warn">
@@ -236,10 +240,10 @@ function RemovedDialog({ name, admitted, relay, warnings }) {
   const row = (machine) =>
     html`<li key=${machine.id}>
       <div class="grow">
-        <span class="title">${machine.name}</span>
-        <p class="muted">Invited by ${machine.invited_by}, ${dateTime(machine.invited)}</p>
+        <span class="title">${machineTitle(machine.name)}</span>
+        <p class="muted">Invited by ${machineTitle(machine.invited_by)}, ${dateTime(machine.invited)}</p>
       </div>
-      ${removed.includes(machine.id) ? html`<${Badge} label="Removed" />` : html`<${Button} class="danger" aria-label="Shut out ${machine.name}" action=${() => remove(machine.id)}>Shut out<//>`}
+      ${removed.includes(machine.id) ? html`<${Badge} label="Removed" />` : html`<${Button} class="danger" aria-label="Shut out ${machineTitle(machine.name)}" action=${() => remove(machine.id)}>Shut out<//>`}
     </li>`;
   const advice = html`${unaware.map(unawareNotice)}<${RelayAdvice} name=${name} reasons=${relay} />`;
   if (!admitted?.length) return html`<${Dialog} title="Shut ${name} out of the relay">${advice}<//>`;

@@ -12,6 +12,7 @@ import { unawareNotice } from "../components/revoked.js";
 import { becomeServer, StaysOnField } from "../components/server.js";
 import { usePeople } from "../components/terms.js";
 import { call } from "../lib/api.js";
+import { spellsName } from "../lib/format.js";
 import { Store, useAction, useLoad, useStore } from "../lib/hooks.js";
 import { writtenName } from "../lib/person.js";
 import { navigate } from "../lib/router.js";
@@ -85,8 +86,9 @@ export function SetUp() {
     try {
       const result = await create();
       // If the machine cannot catch up, Home says why.
-      const knownAs = (await call("status", { linearizable: true }).catch(() => null))?.node.name;
-      if (name && knownAs && knownAs !== name) notify(`This machine is known as ${knownAs}`);
+      const knownAs = (await call("status", { linearizable: true }).catch(() => null))?.node.name ?? "";
+      const isNumbered = /-\d{1,3}$/.test(knownAs) && !spellsName(name, knownAs); // Another machine has the name.
+      if (name && isNumbered) notify(`This machine is known as ${knownAs}`);
       if (isServer) await becomeServer();
       // This comes second, because a server must start without a login.
       if (startsAutomatically) await startAutomatically();
@@ -236,7 +238,7 @@ export function SuspendedShares({ shares = [] }) {
   const people = [...new Set(lockedOut.filter(Boolean))].join(", ");
   const names = shares
     .filter(({ locks_out }) => !locks_out)
-    .map(({ folder, name }) => `${writtenName(name, household)} (${titleOf(folder)})`)
+    .map(({ folder, folder_title, name }) => `${writtenName(name, household)} (${folder_title ?? titleOf(folder)})`)
     .join(", ");
   return [
     people && html`<p>This locks out ${people} until you resume their folders and devices on the People page.</p>`,

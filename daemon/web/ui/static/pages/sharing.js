@@ -191,7 +191,7 @@ function GuestRow({ guest, changed }) {
     const after = await call("share/set", { folder, name, resume: true });
     if (after.state === "suspended") {
       const first = after.person
-        ? `the folders of ${after.person}, under People`
+        ? `the folders of ${after.person_title ?? after.person}, under People`
         : `the device ${after.device}, under Machines`;
       throw new Error(`first resume ${first}`);
     }

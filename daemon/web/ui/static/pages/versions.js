@@ -9,7 +9,7 @@ import { Preview } from "../components/preview.js";
 import { RollbackDialog } from "../components/restore.js";
 import { RestoreSetAsideDialog } from "../components/setaside.js";
 import { call, download } from "../lib/api.js";
-import { bytes, byWhom, dateTime, revisionTitle } from "../lib/format.js";
+import { authorOf, bytes, byWhom, dateTime, revisionTitle } from "../lib/format.js";
 import { useLoad, usePages } from "../lib/hooks.js";
 import { display, pathOf, target, versionAt } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
@@ -64,10 +64,7 @@ export function Versions({ folder, path, query }) {
         ><span class="title">${revisionTitle(version)}</span
         ><${ActionBadge} action=${version.action} edited=${version.edited}
       /></span>
-      <small
-        >${dateTime(version.saved ?? version.time)} ·
-        ${version.by ?? version.node}${version.purged && " · purged"}</small
-      >
+      <small>${dateTime(version.saved ?? version.time)} · ${authorOf(version)}${version.purged && " · purged"}</small>
       ${version.provisional && html`<small>Provisional, not on disk</small>`}
       ${pathOf(version) !== path && !isSetAside(version) && html`<small>as ${display(pathOf(version))}</small>`}
     </a>`;
