@@ -405,6 +405,8 @@ func (a *Admission) replace(ctx context.Context, from id.Node, r join.AdmitReque
 // joinRefusal returns the error for an admission that the state machine has refused. The reason is part of the
 // replicated state, where it must stay as older versions wrote it, so the command that it names is taken out here.
 func joinRefusal(why string) error {
-	why = strings.ReplaceAll(why, "remove one with `lockstep node rm`", "remove a machine first")
+	if limit, _, isAtLimit := strings.Cut(why, "; remove one with "); isAtLimit {
+		why = limit + "; remove a machine first"
+	}
 	return fmt.Errorf("%w: %s", join.ErrBadRequest, why)
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/history/linkroot"
-	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -81,7 +80,7 @@ func peopleNotice(shares []cluster.NamedShare, now time.Time) *reason.Reason {
 			continue
 		}
 		name := person.Name
-		if sharename.Check(person.Label) == nil { // A compromised member could have stored any text.
+		if spelling.Check(person.Label) == nil { // A compromised member could have stored any text.
 			name = cmp.Or(person.Label, name)
 		}
 		affected = append(affected, name)

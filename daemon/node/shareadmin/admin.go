@@ -567,7 +567,7 @@ func refusal(op string, cmd command.ShareCmd, why string) error {
 		return api.Failf("%s: %s", op, why).WithActions(action.RevokeDevice().If("to pair it again with other rights"))
 	}
 	// The text of this refusal is replicated, so the state machine cannot stop naming a command.
-	if limit, isAtLimit := strings.CutSuffix(why, "; remove one with `lockstep share rm`"); isAtLimit {
+	if limit, _, isAtLimit := strings.Cut(why, "; remove one with "); isAtLimit {
 		return api.Failf("%s: %s", op, limit).WithHint("revoke a share that you no longer need").WithActions(action.RevokeShare())
 	}
 	return fmt.Errorf("%s: %s", op, why)
