@@ -444,15 +444,11 @@ func (u *upCommand) waitForRejoin(ctx context.Context, st api.Status) (api.Statu
 	return st, nil
 }
 
-// rejoinSteps are the states of a stopped node that starts again without the user's help.
-var rejoinSteps = []reason.Code{
-	reason.StoppedPreparing.Code(), reason.StoppedRecovering.Code(), reason.StoppedRejoining.Code(),
-	reason.StoppedAwaitingAdmission.Code(), reason.StoppedUnreachable.Code(),
-}
-
+// isRejoining reports whether the node has stopped, and starts again without the user's help.
 func isRejoining(st api.Status) bool {
-	isStep := func(r *reason.Reason) bool { return slices.Contains(rejoinSteps, r.Code) }
-	return slices.ContainsFunc(st.Cluster.Reasons, isStep)
+	return slices.ContainsFunc(st.Cluster.Reasons, func(r *reason.Reason) bool {
+		return r.Is(reason.StoppedRejoining, reason.StoppedAwaitingAdmission, reason.StoppedUnreachable)
+	})
 }
 
 // followFirstSync reports the outcome of the first sync after up has started the daemon.

@@ -37,7 +37,7 @@ func notRunning(home string, cause error) *Error {
 	}
 	e.Message = fmt.Sprintf("the daemon for home directory %s is not running", render.Quoted(home))
 	if r, ok := ReadLastRun(home); ok {
-		e.Message += fmt.Sprintf("; %s (it started at %s)", render.Message(r.Reason("")), r.Started.Local().Format("2006-01-02 15:04"))
+		e.Message += fmt.Sprintf("; %s (it started at %s)", render.Message(r.Reason("")), render.Date(r.Started))
 	}
 	return e.WithActions(action.TerminalAdvice("start it with `lockstep up --detach`, or as a service with `lockstep service install`"))
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
@@ -17,9 +18,8 @@ import (
 func TestAsError(t *testing.T) {
 	paused := reason.Errorf(reason.FolderPaused("docs"), "it is paused")
 	const resume = "run `lockstep folder resume docs`"
-	noQuorum := reason.CommitNoQuorum([]string{"b"}, "tag", nil)
-	noQuorum.Cause = reason.VotersAwaited(noQuorum.Nodes, 1)
-	missing := reason.FolderNotLocal("docs")
+	noQuorum := reason.Saying("tag: too few machines are online").DueTo(reason.VotersAwaited([]string{"b"}, 1))
+	missing := reason.Saying(`folder "docs" is not on this machine`, action.SyncHere("", "docs"))
 	late := api.Errorf(api.CodeTimeout, "late")
 	advised := api.Failf("it is taken").WithHint("choose another")
 	for name, tt := range map[string]struct {

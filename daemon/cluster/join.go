@@ -108,9 +108,12 @@ func JoinError(dir string, err error) error {
 			WithHint("copy the whole invite").
 			WithActions(action.TerminalAdvice("`lockstep invite` printed it"))
 	case errors.Is(err, join.ErrUnavailable), errors.Is(err, join.ErrBehind):
-		return reason.Errorf(reason.JoinUnavailable(), "join: %w", err).WithVoters(AdmissionAdvice(err))
+		failure := reason.CommitNotProposed().WithHint("nothing was changed and the token is still valid")
+		return reason.Errorf(failure, "join: %w", err).WithVoters(AdmissionAdvice(err))
 	case errors.Is(err, join.ErrUndecided):
-		return reason.Errorf(reason.JoinUndecided(dir), "join: %w", err).WithVoters(AdmissionAdvice(err))
+		failure := reason.CommitUnconfirmed("this machine will be admitted when enough machines are online, unless the token expires first; " +
+			"to finish, try again with the same home directory (" + dir + ")")
+		return reason.Errorf(failure, "join: %w", err).WithVoters(AdmissionAdvice(err))
 	case VersionCause(err) != nil:
 		return reason.Explain(reason.Introducing("join: a machine in the cluster answered, but", VersionCause(err)))
 	case errors.Is(err, transport.ErrIncompatible):

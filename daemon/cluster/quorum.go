@@ -301,9 +301,9 @@ func (q *Quorum) CommitError(action string, err error, timeoutHint string) error
 	case errors.Is(err, folder.ErrPaused):
 		return reason.Errorf(reason.FolderPaused(""), "%s: %w", action, err)
 	}
-	cause := reason.CommitTimedOut(action)
-	if missing := q.MissingVoters(); len(missing) > 0 {
-		cause = reason.CommitNoQuorum(missing, action, q.Advice())
+	cause := reason.Sayingf("%s: the cluster did not commit in time", action)
+	if len(q.MissingVoters()) > 0 {
+		cause = reason.Sayingf("%s: too few machines are online", action).DueTo(q.Advice())
 	}
 	return reason.Because(failure, cause)
 }

@@ -135,7 +135,7 @@ func isMissingRevision(err error) bool {
 		return false
 	}
 	switch failure.Reason.Code {
-	case reason.NotInHistory.Code(), reason.UnknownRevisionName.Code(), reason.UnknownSave.Code(), reason.AmbiguousTime.Code():
+	case reason.NotInHistory.Code(), reason.UnknownSave.Code(), reason.AmbiguousTime.Code():
 		return true
 	}
 	return false

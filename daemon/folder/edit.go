@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -65,7 +66,7 @@ func (e *Editor) Edit(ctx context.Context, edits []Edit) error {
 func (e *Editor) Rename(ctx context.Context, from, to id.Path) error {
 	return e.inbox.do(ctx, func(l *loop) error {
 		if l.reserved.subtrees.Contains(from) || l.reserved.subtrees.Contains(to) {
-			return blockedError([]Blocked{{from, reason.InTransaction()}})
+			return blockedError([]Blocked{{from, schedule.InTransaction}})
 		}
 		root, err := e.ws.Open()
 		if err != nil {
@@ -99,7 +100,7 @@ func checkEdits(ctx context.Context, job *pull.Job, ops []reconcile.Op) error {
 func (l *loop) commitEdits(job *pull.Job, ops []reconcile.Op, edits []Edit) error {
 	for _, x := range edits {
 		if l.reserved.subtrees.Contains(x.Path) {
-			return nothingChanged(blockedError([]Blocked{{x.Path, reason.InTransaction()}}))
+			return nothingChanged(blockedError([]Blocked{{x.Path, schedule.InTransaction}}))
 		}
 	}
 	results, err := job.CommitEdit()

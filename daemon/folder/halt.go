@@ -9,7 +9,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
@@ -47,35 +49,75 @@ func explain(root string, f id.Folder, err error) error {
 	case !errors.Is(err, watcher.ErrRootMissing):
 		return err
 	}
-	halt := func(code reason.Code, path, detail string) error {
-		return &HaltError{Reason: &reason.Reason{Code: code, Path: path, Detail: detail}, cause: err}
+	if why := examineRoot(root, f, err); why != nil {
+		return &HaltError{Reason: why, cause: err}
 	}
+	return err
+}
+
+// examineRoot says why the root has failed with err, a watcher.ErrRootMissing. It returns nil if there is nothing to fix.
+func examineRoot(root string, f id.Folder, err error) *reason.Reason {
 	switch {
 	case errors.Is(err, rootdir.ErrEmpty):
-		return halt(reason.ReadOnlyEmpty.Code(), root, "")
+		return readOnlyRootGone(root, "is empty: its disk is not mounted, or it was erased")
 	case errors.Is(err, rootdir.ErrOtherDisk):
-		return halt(reason.ReadOnlyReplaced.Code(), root, "")
+		return readOnlyRootGone(root, "lacks most of the files that were synced from it: another disk is mounted there, or it was erased")
 	case errors.Is(err, workspace.ErrOtherFilesystem):
-		return err // The next start adapts to it.
+		return nil // The next start adapts to it.
 	}
 	names, dirErr := os.ReadDir(root)
 	switch {
 	case errors.Is(dirErr, fs.ErrNotExist):
-		return halt(reason.RootMissing.Code(), root, "")
+		return rootGone(root, "is missing: it was moved or deleted, or its disk is not mounted")
 	case dirErr != nil:
-		return halt(reason.RootUnreadable.Code(), root, dirErr.Error())
+		return unusable("the directory", root, "cannot be read: "+dirErr.Error()).WithHint(untilRootIsBack)
 	}
-	switch data, markerErr := atomicfile.ReadSmall(MarkerPath(root)); {
-	case markerErr == nil && strings.TrimSpace(string(data)) == f.String():
-		return err // The marker is back.
+	marker := MarkerPath(root)
+	data, markerErr := atomicfile.ReadSmall(marker)
+	marked := strings.TrimSpace(string(data))
+	switch {
+	case markerErr == nil && marked == f.String():
+		return nil // The marker is back.
 	case markerErr == nil:
-		return halt(reason.MarkerMismatch.Code(), MarkerPath(root), fmt.Sprintf("%.64q", strings.TrimSpace(string(data))))
+		state := fmt.Sprintf("belongs to another folder (%.64q): another disk is mounted there, "+
+			"or that folder was copied there with its .lockstep directory", marked)
+		return unusable("the marker", marker, state).
+			WithHint(untilRootIsBack+"; if it is a copy, delete the marker").
+			WithActions(removeFolder.If("once you have deleted it"), addAgain)
 	case !errors.Is(markerErr, fs.ErrNotExist):
-		return halt(reason.MarkerUnreadable.Code(), MarkerPath(root), markerErr.Error())
+		return unusable("the folder marker", marker, "cannot be read: "+markerErr.Error()).WithHint(untilRootIsBack)
 	case len(names) == 0:
-		return halt(reason.RootEmpty.Code(), root, "")
+		return rootGone(root, "is empty and has no folder marker: its disk is not mounted, or it was moved or emptied")
 	}
-	return halt(reason.MarkerMissing.Code(), root, "")
+	return unusable("the directory", root, "has no folder marker: another disk is mounted there, or its .lockstep directory was deleted").
+		WithHint(untilRootIsBack+"; removing the folder here and adding it again leaves identical files untouched").
+		WithActions(removeFolder.If("if only .lockstep was deleted"), addAgain)
+}
+
+const untilRootIsBack = "no files are deleted on other machines, and syncing resumes when the folder is back"
+
+var (
+	locateFolder = action.MoveFolder(reason.ThisFolder).If("if you moved it")
+	removeFolder = action.RemoveFolder(reason.ThisFolder)
+	addAgain     = action.SyncHere("", reason.ThisFolder).If("then")
+)
+
+func unusable(noun, path, state string) *reason.Reason {
+	return reason.RootUnusable(noun + " " + render.Quoted(path) + " " + state)
+}
+
+func rootGone(root, state string) *reason.Reason {
+	return unusable("the directory", root, state).
+		WithHint(untilRootIsBack + "; if you deleted it, remove the folder here and sync it again to get the files back").
+		WithActions(locateFolder)
+}
+
+func readOnlyRootGone(root, state string) *reason.Reason {
+	return unusable("the read-only directory", root, state).
+		WithHint("no files are deleted on other machines, and syncing resumes when the disk is back; "+
+			"to send what is there now instead, stop syncing the folder here, and add it again as send-only").
+		WithActions(locateFolder, removeFolder.If("to stop syncing it"),
+			action.TerminalAdvice("add it again with `lockstep folder add PATH --name NAME --mode send`"))
 }
 
 // isDenied reports whether the system refuses to list the directory root.

@@ -2,9 +2,9 @@ package folder
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -86,13 +86,13 @@ func (in *Inspector) ruleOf(p id.Path, kind vfs.Kind) *reason.Reason {
 	case m.Rule.Held():
 		return reason.NoLongerIgnored()
 	case m.Rule.Only():
-		return reason.Excluded(m.Rule.Text)
+		return reason.Sayingf("it is excluded on this machine by %s", m.Rule.Text)
 	case m.Rule.BuiltIn():
-		return reason.IgnoreRule(builtInPrefix + m.Rule.Text)
+		return reason.Sayingf("it matches the rule %s", builtInPrefix+m.Rule.Text)
 	case m.Rule.Unusable():
-		return reason.IgnoreFileInvalid(string(m.File()), m.Rule.Text)
+		return reason.Sayingf("the ignore file %s cannot be used: %s", render.Quoted(string(m.File())), m.Rule.Text)
 	}
-	return reason.IgnoreRule(fmt.Sprintf("%s:%d:%s", m.File(), m.Rule.Line, m.Rule.Text))
+	return reason.Sayingf("it matches the rule %s:%d:%s", m.File(), m.Rule.Line, m.Rule.Text)
 }
 
 func (in *Inspector) ignoredBy(f vfs.FS, p id.Path, kind vfs.Kind) (rule IgnoredPath, ignored bool, err error) {

@@ -91,7 +91,7 @@ func (s *scope) includes(p id.Path, isDir bool) bool { return s.selection.Load()
 // excluded returns the reason for a path that this node does not include.
 func (s *scope) excluded(p id.Path, isDir bool) *reason.Reason {
 	if !s.only.Includes(p, isDir) {
-		return reason.Excluded("only=" + s.only.String())
+		return reason.Sayingf("it is excluded on this machine by only=%s", s.only.String())
 	}
 	return reason.IgnoredLocally()
 }

@@ -209,7 +209,7 @@ func (in *Inspector) Info() (Info, error) {
 	info.Transactions = s.reserved
 	info.LocalChanges += len(s.reserved)
 	for _, p := range s.reserved {
-		info.Waiting = append(info.Waiting, Blocked{p, reason.InTransaction()})
+		info.Waiting = append(info.Waiting, Blocked{p, schedule.InTransaction})
 	}
 	slices.SortFunc(info.Waiting, byPath)
 	return info, err

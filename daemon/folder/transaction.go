@@ -319,7 +319,7 @@ func (ts *Transactions) whenInstalled(ctx context.Context, p id.Path, fn func(*l
 // awaited returns a path that whenInstalled has to wait for, or nil.
 func (l *loop) awaited(p id.Path, revision id.Revision) (*Blocked, error) {
 	if l.reserved.subtrees.Overlaps(p) {
-		return &Blocked{p, reason.InTransaction()}, nil
+		return &Blocked{p, schedule.InTransaction}, nil
 	}
 	if !l.pulls.HasCompared(revision) {
 		return &Blocked{p, reason.AwaitingPull()}, nil

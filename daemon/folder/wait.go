@@ -243,7 +243,7 @@ func (e *Engine) retryAndWait(ctx context.Context, revision id.Revision) error {
 			return false, nil
 		}
 		blocked := slices.DeleteFunc(s.blocked(e.watch), func(b Blocked) bool {
-			return slices.Contains([]reason.Code{reason.NeverSynced.Code(), reason.IgnoreFileUnavailable.Code(), reason.IgnoreUpdateUnavailable.Code()}, b.Reason.Code)
+			return slices.Contains([]reason.Code{reason.NeverSynced.Code(), reason.IgnoreFileUnavailable.Code()}, b.Reason.Code)
 		})
 		return s.pulls.Applied >= int64(revision), blockedError(append(blocked, sorted(s.local.LocalOnly)...))
 	})
@@ -292,7 +292,7 @@ func (e *Engine) Unsent() error {
 	unsent := slices.DeleteFunc(s.blocked(e.watch), func(b Blocked) bool { return b.Reason.Code == reason.NeverSynced.Code() })
 	unsent = append(unsent, sorted(s.local.LocalOnly)...)
 	for _, p := range s.reserved {
-		unsent = append(unsent, Blocked{p, reason.InTransaction()})
+		unsent = append(unsent, Blocked{p, schedule.InTransaction})
 	}
 	return blockedError(unsent)
 }

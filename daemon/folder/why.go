@@ -279,7 +279,7 @@ func (in *Inspector) compareWithDisk(f vfs.FS, p id.Path, head entry.Entry) (Ste
 	case !tracked && !committed && in.watch.Ignores(f, p, st):
 		return Ignored, in.ruleOf(p, st.Kind), nil
 	case slices.ContainsFunc(in.board.get().reserved, p.Within):
-		return Settling, reason.InTransaction(), nil
+		return Settling, schedule.InTransaction, nil
 	case !in.index.stat(p, row).Same(st):
 		return Settling, nil, nil
 	case row.Equivalent(head) && !row.OffDisk():

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/action"
@@ -144,7 +146,8 @@ func withheldNotice(w reconcile.WithheldPaths) string {
 	if w.Count > len(w.Sample) {
 		names = append(names, "...")
 	}
-	return api.Message(reason.LeftOutOfTree(strings.Join(names, ", "), w.Count))
+	paths := english.Plural(w.Count, "path is", "paths are")
+	return fmt.Sprintf("%s left out, because %s: %s", paths, reason.CouldDoHarm, strings.Join(names, ", "))
 }
 
 // cat writes a version of a file to the writer returned by start, fetching missing chunks from

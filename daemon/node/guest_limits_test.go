@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
@@ -59,7 +60,7 @@ func TestGuestRestoresNothingThatItWithholds(t *testing.T) {
 		return strings.Contains(f.Summary, "share is read-only") && strings.Contains(f.LocalOnly[0].Reason, "share is read-only")
 	})
 	why, err := api.OpWhy.Call(g.ctx, g.client, api.WhyRequest{Target: docs("mine")})
-	if err != nil || !why.Cause.Is(reason.ChangedByReader) || !strings.Contains(why.Cause.Detail, "created") {
+	if err != nil || render.Message(why.Cause) != "it was created on this machine, and the share is read-only" {
 		t.Errorf("why: %+v, %v", why, err)
 	}
 	if fresh, err := api.OpLog.Call(g.ctx, g.client, api.LogRequest{Target: docs("")}, func(api.LogEntry) error { return nil }); !fresh.Shared {

@@ -4,12 +4,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
 // mark sets an extended attribute, or skips the test.
@@ -49,7 +51,7 @@ func TestMoveInFromDropbox(t *testing.T) {
 	m.mark(root, "d/[mine]", "user.com.dropbox.ignored")
 	m.mark(root, "online", "user.com.dropbox.placeholder")
 	estimate, err := api.OpFolderEstimate.Call(m.ctx, m.c, api.FolderAddRequest{Path: api.RawPath(root)})
-	if err != nil || len(estimate.Warnings) != 1 || !estimate.Warnings[0].Cause.Is(reason.HasPlaceholders) {
+	if err != nil || len(estimate.Warnings) != 1 || !strings.Contains(render.Message(estimate.Warnings[0].Cause), "placeholder") {
 		t.Fatalf("estimate: %+v, %v", estimate, err)
 	}
 	res, err := m.add(root, false)

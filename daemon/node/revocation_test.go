@@ -8,11 +8,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
@@ -143,7 +145,7 @@ func TestMachineThatIsCutOffStopsServing(t *testing.T) {
 	}
 	status, err := api.OpStatus.Call(f.ctx, f.desktop.api(), api.StatusRequest{})
 	f.must(err)
-	if !slices.ContainsFunc(status.NoticeReasons, func(r *reason.Reason) bool { return r.Is(reason.SiteLapsed) }) {
+	if !slices.ContainsFunc(status.NoticeReasons, func(r *reason.Reason) bool { return strings.Contains(render.Message(r), "turns away phones") }) {
 		t.Errorf("the status does not say so: %q", status.Notices)
 	}
 

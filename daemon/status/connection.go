@@ -29,37 +29,40 @@ func connectionCause(err error) *reason.Reason {
 		return cause
 	}
 	if failed, ok := errors.AsType[*proxy.Error](err); ok {
-		return reason.ProxyFailed(peers.DisplayText(failed.Proxy.Error()))
+		return reason.Sayingf("it answers neither directly nor through the proxy (%s)", peers.DisplayText(failed.Proxy.Error()))
 	}
 	_, dns := errors.AsType[*net.DNSError](err)
 	netErr, isNet := errors.AsType[net.Error](err)
 	op, isOp := errors.AsType[*net.OpError](err)
-	code := reason.Other.Code()
+	details := reason.Sayingf("%s", peers.DisplayText(err.Error()))
+	var cause *reason.Reason
 	switch {
 	case errors.Is(err, transport.ErrNoAddress):
-		code = reason.NoAddress.Code()
+		cause = reason.Saying("no address is known for it")
 	case errors.Is(err, transport.ErrRefused):
-		code = reason.NotRecognized.Code()
+		cause = reason.NotRecognized()
 	case errors.Is(err, transport.ErrNotAtRelay):
-		code = reason.NotAtRelay.Code()
+		cause = reason.NotAtRelay()
 	case errors.Is(err, transport.ErrOwnAddress):
-		code = reason.OwnAddress.Code()
+		cause = reason.Saying("it is off or on another network; here, its address is this machine's own")
 	case errors.Is(err, transport.ErrWrongKey), errors.Is(err, transport.ErrBadPeer):
-		code = reason.WrongNode.Code()
+		cause = reason.WrongNode()
 	case isOp && op.Op == "remote error": // a TLS alert during the handshake
-		code = reason.Incompatible.Code()
+		cause = reason.Saying("an incompatible version of Lockstep or another program answers at its address")
 	case dns:
-		code = reason.NameNotResolved.Code()
+		cause = reason.Saying("its host name cannot be resolved")
 	case errors.Is(err, syscall.ECONNREFUSED):
-		code = reason.PortClosed.Code()
+		cause = reason.Saying("nothing is listening on its port")
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
-		code = reason.NoRoute.Code()
+		cause = reason.NoRoute()
 	case isNet && netErr.Timeout():
-		code = reason.NoResponse.Code()
+		cause = reason.Saying("nothing answers at its address")
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		code = reason.ConnectionClosed.Code()
+		cause = reason.Saying("the connection was closed")
+	default:
+		return details
 	}
-	return &reason.Reason{Code: code, Detail: peers.DisplayText(err.Error())}
+	return cause.DueTo(details)
 }
 
 const (

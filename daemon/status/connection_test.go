@@ -13,26 +13,26 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 )
 
 func TestConnectionCause(t *testing.T) {
-	for want, err := range map[reason.Code]error{
-		reason.PortClosed.Code():       &net.OpError{Err: syscall.ECONNREFUSED},
-		reason.NoRoute.Code():          &net.OpError{Err: syscall.EHOSTUNREACH},
-		reason.NameNotResolved.Code():  &net.OpError{Err: &net.DNSError{IsTimeout: true}},
-		reason.NoResponse.Code():       context.DeadlineExceeded,
-		reason.ConnectionClosed.Code(): io.EOF,
-		reason.NotAtRelay.Code():       transport.ErrNotAtRelay,
-		reason.OwnAddress.Code():       errors.Join(transport.ErrOwnAddress, transport.ErrWrongKey),
-		reason.WrongNode.Code():        transport.ErrWrongKey,
-		reason.Incompatible.Code():     &net.OpError{Op: "remote error", Err: errors.New("tls: no application protocol")},
-		reason.NotRecognized.Code():    transport.ErrRefused,
-		reason.Other.Code():            errors.New("unusual"),
+	for want, err := range map[string]error{
+		"nothing is listening":    &net.OpError{Err: syscall.ECONNREFUSED},
+		"no network route":        &net.OpError{Err: syscall.EHOSTUNREACH},
+		"cannot be resolved":      &net.OpError{Err: &net.DNSError{IsTimeout: true}},
+		"nothing answers":         context.DeadlineExceeded,
+		"was closed":              io.EOF,
+		"nor through the relay":   transport.ErrNotAtRelay,
+		"this machine's own":      errors.Join(transport.ErrOwnAddress, transport.ErrWrongKey),
+		"a different machine":     transport.ErrWrongKey,
+		"an incompatible version": &net.OpError{Op: "remote error", Err: errors.New("tls: no application protocol")},
+		"does not recognize":      transport.ErrRefused,
+		"unusual":                 errors.New("unusual"),
 	} {
-		if got := connectionCause(fmt.Errorf("connect: %w", err)); got.Code != want {
-			t.Errorf("%v: got %s, want %s", err, got.Code, want)
+		if got := render.Message(connectionCause(fmt.Errorf("connect: %w", err))); !strings.Contains(got, want) {
+			t.Errorf("%v: got %s, want %s", err, got, want)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
@@ -33,7 +34,7 @@ func (c *ClusterReporter) copyNotices() (out []*reason.Reason) {
 		if host, _, err := net.SplitHostPort(seen.Address); err == nil {
 			text += " at " + host
 		}
-		text += " was refused at " + seen.Time.Local().Format("2006-01-02 15:04") + ", and does not sync"
+		text += " was refused at " + render.Date(seen.Time) + ", and does not sync"
 		out = append(out, reason.Saying(text, action.RejoinAsNew().At("on the copy").If("to sync it as a new machine")))
 	}
 	return out

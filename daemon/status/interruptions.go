@@ -194,7 +194,8 @@ func (in *Interruptions) reasons(list []api.FolderStatus) []*reason.Reason {
 	if last.to.IsZero() || age > noticePeriod {
 		return nil
 	}
-	out := []*reason.Reason{reason.Interrupted(last.what, int64(last.to.Sub(last.from).Seconds()), last.to)}
+	lasted := render.Duration(last.to.Sub(last.from))
+	out := []*reason.Reason{reason.Sayingf("%s for %s until %s", last.what, lasted, last.to.Local().Format(time.TimeOnly))}
 
 	busy, incoming, outgoing := age < catchUpDelay, 0, 0
 	for _, f := range list {

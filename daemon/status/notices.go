@@ -2,6 +2,7 @@ package status
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -10,8 +11,12 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
@@ -71,11 +76,12 @@ func (n *Notices) Storage() []*reason.Reason {
 		out = append(out, e.Inspect().DamagedDatabases()...)
 	}
 	if found, repaired := n.Raft.SnapshotCorruption(); !found.IsZero() {
-		code := reason.SnapshotCorrupt.Code()
+		corrupt := render.Date(found) + ": a Raft snapshot was corrupt"
 		if repaired {
-			code = reason.SnapshotReplaced.Code()
+			out = append(out, reason.Note(corrupt+" and has been replaced; nothing was lost"))
+		} else {
+			out = append(out, reason.Saying(corrupt+" and is being replaced"))
 		}
-		out = append(out, &reason.Reason{Code: code, Time: found})
 	}
 	if err := n.Raft.SnapshotError(); err != nil {
 		code := reason.SnapshotFailed.Code()
@@ -169,7 +175,8 @@ func quarantineNotices(dir home.Dir) (out []*reason.Reason) {
 		name := latest[p.part]
 		stamp := name[:min(len(name), len(quarantine.TimeFormat))]
 		if at, err := time.Parse(quarantine.TimeFormat, stamp); err == nil {
-			out = append(out, reason.Quarantined(p.outcome, filepath.Join(dir.QuarantineDir(), name), at))
+			out = append(out, reason.Note(fmt.Sprintf("%s: %s (you can delete the corrupt copy at %s)",
+				render.Date(at), p.outcome, filepath.Join(dir.QuarantineDir(), name))))
 		}
 	}
 	return out
@@ -213,11 +220,13 @@ func (n *Notices) rejoin() []*reason.Reason {
 		return nil
 	}
 	if r.Alone {
-		return []*reason.Reason{reason.RecoveredAlone(r.Why, r.At)}
+		return []*reason.Reason{reason.Note(fmt.Sprintf("this machine carried on alone at %s because %s", render.Date(r.At), r.Why))}
 	}
-	out := []*reason.Reason{reason.Rejoined(r.Why, r.At)}
+	out := []*reason.Reason{reason.Note(fmt.Sprintf("this machine rejoined the others at %s because %s; its files and edits were kept",
+		render.Date(r.At), r.Why))}
 	if n.Checkpoints.HasPermanent() {
-		out = append(out, reason.VersionsArchived())
+		out = append(out, reason.Note("old versions that only this machine had are kept in a checkpoint").
+			WithActions(action.ShowCheckpoints()))
 	}
 	return out
 }
@@ -261,5 +270,7 @@ func (n *Notices) refusedSaves() []*reason.Reason {
 	if _, err := os.Lstat(kept.Dir); err != nil {
 		return nil
 	}
-	return []*reason.Reason{reason.RefusedSavesKept(kept.Dir, kept.Versions)}
+	versions := english.Plural(kept.Versions,
+		"version that you have since replaced or deleted is", "versions that you have since replaced or deleted are")
+	return []*reason.Reason{reason.Sayingf("the owner refused some saves; %s kept in %s", versions, render.Quoted(kept.Dir))}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
@@ -346,7 +347,7 @@ func blockedPaths(folderName string, list []folder.Blocked) (out []api.BlockedPa
 }
 
 func notLocalError(folderName string) error {
-	return api.NewError(reason.FolderNotLocal(folderName))
+	return api.Failf("folder %q is not on this machine", folderName).WithActions(action.SyncHere("", folderName).If("to add it"))
 }
 
 // Why handles api.OpWhy.

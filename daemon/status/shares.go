@@ -203,7 +203,8 @@ func guestAdvice(cause *reason.Reason) *reason.Reason {
 		return nil
 	case cause.Code == reason.NoPublicAddress.Code():
 		// The usual message for this cause is too mild for a guest, who needs the address.
-		return reason.GuestNeedsAddress(cause)
+		return reason.Saying("the guest can connect only from this network or over a VPN, because none of your machines has a public address").
+			DueTo(cause)
 	}
 	return reason.Introducing("the guest may be able to connect only from this network or over a VPN:", cause)
 }

@@ -332,7 +332,9 @@ func (w *Waiter) waitPeers(
 				return dropped, err
 			}
 			slices.Sort(behindNames)
-			return dropped, waitTimedOut(w.folders.Name(f), reason.PeersPending(behindNames, uint64(rev)))
+			pending := reason.Sayingf("revision %d has not reached %s yet", rev, render.Nodes(behindNames)).
+				WithActions(action.ShowStatus().On(behindNames...).If("for details"))
+			return dropped, waitTimedOut(w.folders.Name(f), pending)
 		case <-changed:
 		case <-time.After(peerPollInterval):
 		}

@@ -209,7 +209,9 @@ func (w *Waiter) waitTaken(ctx context.Context, f id.Folder, pending []id.Node) 
 				return nil, err
 			}
 			slices.Sort(behindNames)
-			return nil, waitTimedOut(w.folders.Name(f), reason.SavesPending(behindNames))
+			pending := reason.Sayingf("this machine's saves have not all reached %s yet", render.Nodes(behindNames)).
+				WithActions(action.ShowStatus().On(behindNames...).If("for details"))
+			return nil, waitTimedOut(w.folders.Name(f), pending)
 		case <-changed:
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/fileops"
@@ -116,7 +117,9 @@ func (r Record) Describe() api.Mount {
 		m.Cause = r.problem()
 	case r.isStale():
 		m.State = api.MountStale
-		m.Cause = reason.MountStale(m.Path)
+		m.Cause = reason.Sayingf("its process has ended, so %s cannot be used", m.Path).
+			WithHint("mount the folder again").
+			WithActions(action.Shell("lockstep unmount %s", m.Path).If("to clean up instead"))
 	}
 	unsavedDirs := []string{filepath.Join(r.SpoolDir(), UnsavedName)}
 	if m.State != api.MountActive { // Until then, the other files are in use.

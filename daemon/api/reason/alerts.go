@@ -6,7 +6,8 @@ const ifUnintended = "if that was not intended"
 
 // Actions that several alerts have.
 var (
-	findInCheckpoints = action.ShowCheckpoints().If(ifUnintended + ", and before the checkpoints expire").At("on the machines that store history")
+	// FindInCheckpoints is for history that another machine has erased.
+	FindInCheckpoints = action.ShowCheckpoints().If(ifUnintended + ", and before the checkpoints expire").At("on the machines that store history")
 	rollBackRewrite   = action.RollBack("{folder}", "{revision}").If("to bring the files back")
 	// findOutsideRollback covers a mass rewrite during which files arrived, so that no one revision has them all.
 	findOutsideRollback = action.ShowHistory("{folder}").If("if a file is still missing")
@@ -42,27 +43,27 @@ var (
 	HistoryPurged = define2("history_purged", path, unworded(count), Message{
 		Text:     "{author} purged {path} and other paths from the history of {folder} {when}",
 		Singular: "{author} purged {path} from the history of {folder} {when}",
-		Actions:  do(findInCheckpoints),
+		Actions:  do(FindInCheckpoints),
 	})
 	// OwnFolderPurged replaces HistoryPurged on a machine that must not show the folder's paths.
 	OwnFolderPurged = define("own_folder_purged", Message{
 		Text:    "{author} purged files from the history of the private folder {folder} {when}",
-		Actions: do(findInCheckpoints),
+		Actions: do(FindInCheckpoints),
 	})
 	HistoryPruned = define("history_pruned", Message{
 		Severity: SeverityDanger,
 		Text:     "{author} pruned revisions of {folder} that its retention policy keeps, {when}",
-		Actions:  do(findInCheckpoints),
+		Actions:  do(FindInCheckpoints),
 	})
 	HistoryReplaced = define("history_replaced", Message{
 		Severity: SeverityDanger,
 		Text:     "{author} dropped or replaced the history of {folder} {when}",
-		Actions:  do(findInCheckpoints),
+		Actions:  do(FindInCheckpoints),
 	})
 	HistoryDestroyed = define("history_destroyed", Message{
 		Severity: SeverityDanger,
 		Text:     "{author} destroyed the folder {folder} and its history {when}",
-		Actions:  do(findInCheckpoints),
+		Actions:  do(FindInCheckpoints),
 	})
 	TagDeleted = define2("tag_deleted", text("tag"), revision, Message{
 		Text:    "{author} deleted the tag {tag:quoted} of {folder} {when}",
@@ -195,7 +196,7 @@ var (
 	})
 	KeeperEnded = define("keeper_ended", Message{
 		Text:    "{author} stopped this machine from keeping the history of {folder} {when}, although it is set to history=full",
-		Actions: do(findInCheckpoints),
+		Actions: do(FindInCheckpoints),
 	})
 	// cause: the newest alert of a kind. count: those left out.
 	AlertsFolded = define3("alerts_folded", unworded(folder), count, cause, Message{
@@ -258,24 +259,8 @@ var (
 
 // Values of Reason.Since. Their data is that of the alert.
 var (
-	SinceUndone = define("since_undone", Message{Text: "that has since been undone"})
-	// by the removal of the folder
-	SinceAccessEnded = define("since_access_ended", Message{
-		Text: "that access ended when the folder was removed, but may have been used",
-	})
-	SinceRevoked        = define("since_revoked", Message{Text: "it has since been revoked, but may have been used"})
-	SinceMachineRemoved = define("since_machine_removed", Message{Text: "that machine has since been removed"})
-	SincePolicyRestored = define("since_policy_restored", Message{
-		Text:    "the policy has since been put back",
-		Actions: do(action.ShowCheckpoints().If("for anything that was pruned meanwhile")),
-	})
-	SinceTagMoved = define3("since_tag_moved", folder, text("tag"), revision, Message{
-		Text: "it exists again, so it was moved from revision {revision}",
-		Actions: do(
-			action.DeleteTag("{tag}", "{folder}").If("to move it back"),
-			action.Tag("{tag}", "{folder}", "{revision}").If("then"),
-		),
-	})
+	SinceUndone          = define("since_undone", Message{Text: "that has since been undone"})
+	SinceMachineRemoved  = define("since_machine_removed", Message{Text: "that machine has since been removed"})
 	SinceOthersCommitted = define2("since_others_committed", folder, revision, Message{
 		Text:   "other machines have also made changes since revision {revision}",
 		Advice: ifUnintended + ", stop that machine; a rollback undoes the other machines' changes too",
@@ -289,21 +274,8 @@ var (
 		Text:    "this machine keeps its copy in a checkpoint until {time:date}, and then frees the space",
 		Actions: do(storeOnTwoMachines),
 	})
-	// at: as above.
-	SinceTakenOver = define1("since_taken_over", at, Message{
-		Text: "that has since been undone; this machine keeps its former copy in a checkpoint until {time:date}",
-	})
 	SinceNameGone = define("since_name_gone", Message{
 		Text:    "no machine has that name any more",
 		Actions: do(action.ShowMachines().If("for those that are servers now")),
 	})
-	SincePruned = define1("since_pruned", revision, Message{
-		Text:    "revision {revision} has since been pruned",
-		Actions: do(findInCheckpoints),
-	})
-	SinceRemoved = define1("since_removed", folder, Message{
-		Text:    "the folder has since been removed",
-		Actions: do(action.RestoreFolder("{folder}").If(ifUnintended)),
-	})
-	SinceDestroyed = define("since_destroyed", Message{Text: "the folder has since been destroyed", Actions: do(findInCheckpoints)})
 )

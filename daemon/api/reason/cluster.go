@@ -38,27 +38,13 @@ var (
 
 // Causes of a missing direct connection.
 var (
-	Connecting      = define("connecting", Message{Text: "the first attempt to connect is still running"})
-	NoAddress       = define1("no_address", unworded(text("error")), Message{Text: "no address is known for it"})
-	NameNotResolved = define1("name_not_resolved", unworded(text("error")), Message{Text: "its host name cannot be resolved"})
-	NoRoute         = define1("no_route", unworded(text("error")), Message{
+	Connecting = define("connecting", Message{Text: "the first attempt to connect is still running"})
+	NoRoute    = define("no_route", Message{
 		Text:    "there is no network route to its address",
 		OnMacOS: AdviceLocalNetwork,
 	})
-	NoResponse  = define1("no_response", unworded(text("error")), Message{Text: "nothing answers at its address"})
-	ProxyFailed = define1("proxy_failed", text("error"), Message{
-		Text: "it answers neither directly nor through the proxy ({error})",
-	})
-	PortClosed       = define1("port_closed", unworded(text("error")), Message{Text: "nothing is listening on its port"})
-	ConnectionClosed = define1("connection_closed", unworded(text("error")), Message{Text: "the connection was closed"})
-	NotAtRelay       = define1("not_at_relay", unworded(text("error")), Message{Text: "it answers neither directly nor through the relay"})
-	OwnAddress       = define1("own_address", unworded(text("error")), Message{
-		Text: "it is off or on another network; here, its address is this machine's own",
-	})
-	WrongNode    = define1("wrong_node", unworded(text("error")), Message{Text: "a different machine or program answers at its address"})
-	Incompatible = define1("incompatible", unworded(text("error")), Message{
-		Text: "an incompatible version of Lockstep or another program answers at its address",
-	})
+	NotAtRelay   = define("not_at_relay", Message{Text: "it answers neither directly nor through the relay"})
+	WrongNode    = define("wrong_node", Message{Text: "a different machine or program answers at its address"})
 	OlderVersion = define1("older_version", unworded(failure), Message{
 		Text:   "it runs an older version of Lockstep that cannot sync with this one",
 		Advice: "upgrade Lockstep on that machine",
@@ -106,22 +92,10 @@ var (
 // NoBackup is a notice for a user who has folders of their own.
 var NoBackup = define("no_backup", Message{Text: "your files have no backup", Actions: do(action.AddBackup())})
 
-// Interrupted is a recent period in which this node could not sync.
-var Interrupted = define3("interrupted", text("what"), seconds, at, Message{Text: "{what:worded} for {seconds} until {time}"})
-
 // Notices about the cluster, in addition to NodeRemoved.
 var (
 	VotersUnreachable = define1("voters_unreachable", nodes, Message{
 		Text: "saves stay queued while this machine cannot reach {nodes}",
-	})
-	Rejoined = define2("rejoined", text("why"), at, Message{
-		Severity: SeverityInfo,
-		Text:     "this machine rejoined the others at {time:date} because {why:plain}; its files and edits were kept",
-	})
-	VersionsArchived = define("versions_archived", Message{
-		Severity: SeverityInfo,
-		Text:     "old versions that only this machine had are kept in a checkpoint",
-		Actions:  do(action.ShowCheckpoints()),
 	})
 	// server: the machine that history waits for most, which need not be a server. nodes: all that are unreachable.
 	ServerAbsent = define2("server_absent", text("server"), at, Message{
@@ -131,10 +105,6 @@ var (
 			"history catches up when they meet again",
 		Actions:  do(action.Recover().Called("Carry on without {server:plain}…").If("if it is gone for good")),
 		SetLater: []string{"nodes"},
-	})
-	RecoveredAlone = define2("recovered_alone", text("why"), at, Message{
-		Severity: SeverityInfo,
-		Text:     "this machine carried on alone at {time:date} because {why:plain}",
 	})
 	FollowingRecovery = define1("following_recovery", nodes, Message{
 		Severity: SeverityWaiting,
@@ -178,19 +148,13 @@ var (
 
 // The state of a node that has stopped syncing.
 var (
-	StoppedPreparing = define1("stopped_preparing", text("why"), Message{
-		Text: "this machine stopped: {why:plain}. It is preparing to repair its state",
-	})
-	StoppedRecovering = define1("stopped_recovering", text("why"), Message{
-		Text: "this machine stopped: {why:plain}. It is recovering the cluster from its own data",
-	})
 	// node: the witness.
 	StoppedGivingWay = define2("stopped_giving_way", node, text("why"), Message{
 		Text: "this machine stopped: {why:plain}. It is taking the newer history of {node}. Your files and changes are safe",
 	})
-	StoppedRejoining = define1("stopped_rejoining", text("why"), Message{
-		Text: "this machine stopped: {why:plain}. It is rejoining the cluster. Your files and queued changes are safe",
-	})
+	// The cause of these two says what happens next. After StoppedRejoining, the node starts again without the user's help.
+	Stopped                  = define2("stopped", text("why"), cause, Message{Text: "this machine stopped: {why:plain}. {cause}"})
+	StoppedRejoining         = define2("stopped_rejoining", text("why"), cause, Message{Text: "this machine stopped: {why:plain}. {cause}"})
 	StoppedAwaitingAdmission = define2("stopped_awaiting_admission", nodes, text("why"), Message{
 		Text: "this machine stopped: {why:plain}. It will rejoin as soon as {nodes:or} can admit it. Your files and queued changes are safe",
 	})
@@ -201,10 +165,6 @@ var (
 			action.JoinAgain().If("if they were replaced, with a new invite"),
 		),
 	})
-	// cause: optional.
-	StoppedIncompatible = define2("stopped_incompatible", text("why"), cause, Message{
-		Text: "this machine stopped: {why:plain}. It cannot rejoin because the members that answer run an incompatible version of Lockstep. Install the same version on every machine",
-	})
 	StoppedRemoved = define1("stopped_removed", text("why"), Message{
 		Text:    "this machine stopped: {why:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced",
 		Actions: do(action.JoinAgain().If("to sync again with a new invite")),
@@ -214,11 +174,6 @@ var (
 		Text:   "this machine has stopped syncing because a disk is full: {error:plain}",
 		Advice: "free some space on the disk that holds {path:plain}, and syncing resumes by itself; your files and history are safe",
 	})
-	StoppedBadEntry = define1("stopped_bad_entry", text("why"), Message{
-		Text: "this machine stopped: {why:plain}. Your files are untouched, and its history and checkpoints can still be read. " +
-			"Install the version of Lockstep that the other machines run, and restart it",
-		Actions: do(action.JoinAgain().If("if they run this version, a machine is faulty or hostile; after setting up a new cluster")),
-	})
 	StoppedDuplicate = define1("stopped_duplicate", text("why"), Message{
 		Text: "this machine stopped: {why:plain}. Your files are untouched, but changes made here are no longer synced",
 		Actions: do(
@@ -226,20 +181,6 @@ var (
 			action.TakeOver().If("if the other machine is gone for good"),
 			action.ResumeUncopied().If("if this machine was never copied"),
 		),
-	})
-)
-
-// Why a halted copy of a machine cannot rejoin.
-var (
-	CopyOriginalRunning = define1("copy_original_running", node, Message{
-		Text:    "this machine cannot carry on under its name, because the other {node} is still running",
-		Advice:  "switch that machine off first",
-		Actions: do(action.RejoinAsNew().If("to keep both")),
-	})
-	CopyNotMember = define("copy_not_member", Message{
-		Text:    "this machine's key is no longer a member of the cluster",
-		Advice:  "your files are kept",
-		Actions: do(action.Invite().At("on another machine"), action.JoinAgain().If("with that invite")),
 	})
 )
 
@@ -320,15 +261,5 @@ var (
 		Text:    "this machine and {nodes} have different histories, as happens when one of them is restored from an old copy",
 		Advice:  "they normally merge them within a minute",
 		Actions: do(action.Rejoin().At("on the machine that was restored").If("if they do not")),
-	})
-)
-
-// Causes of a command that could not commit.
-var (
-	CommitNoQuorum = define3("commit_no_quorum", unworded(nodes), text("action"), cause, Message{
-		Text: "{action:plain}: too few machines are online",
-	})
-	CommitTimedOut = define1("commit_timed_out", text("action"), Message{
-		Text: "{action:plain}: the cluster did not commit in time",
 	})
 )

@@ -124,7 +124,6 @@ func field[T any](name string, set func(*Reason, T)) param[T] {
 // The parameters that a reason can have, besides those of text and list. See Reason for their units.
 var (
 	folder     = field("folder", func(r *Reason, v string) { r.Folder = v })
-	title      = field("title", func(r *Reason, v string) { r.Title = v })
 	path       = field("path", func(r *Reason, v string) { r.Path = v })
 	nodes      = field("nodes", func(r *Reason, v []string) { r.Nodes = v })
 	device     = field("device", func(r *Reason, v string) { r.Device = v })
@@ -217,6 +216,11 @@ func define1[A any](code Code, p1 param[A], m Message) Func1[A] {
 		p1.set(r, a)
 		return r
 	}
+}
+
+// worded defines a code for conditions that programs need not tell apart. The text is a parameter, and quotes no command.
+func worded(code Code, severity Severity) Func1[string] {
+	return define1(code, text("text"), Message{Text: "{text}", Severity: severity})
 }
 
 // Func2 is like Func0, for a reason with two parameters.

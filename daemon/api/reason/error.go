@@ -2,7 +2,6 @@ package reason
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/action"
 )
@@ -63,6 +62,6 @@ func (e *Error) WithVoters(voters *Reason) *Error {
 // WithActions returns a copy of e with actions that follow those of its code.
 func (e *Error) WithActions(actions ...action.Action) *Error {
 	c := *e
-	c.Reason.Actions = slices.Concat(e.Reason.Actions, actions)
+	c.Reason = *e.Reason.WithActions(actions...)
 	return &c
 }

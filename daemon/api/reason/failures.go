@@ -14,10 +14,6 @@ var (
 		Advice:  "it may be queued on another machine, or another machine committed the same change first",
 		Actions: do(action.ShowHistory("{folder}")),
 	})
-	UnknownRevisionName = define1("unknown_revision_name", folder, Message{
-		Advice:  "a revision is a number, head, head~N, a tag, or a time such as \"2h ago\"",
-		Actions: do(action.ShowTags("{folder}")),
-	})
 	AmbiguousTime    = define("ambiguous_time", Message{Advice: "choose one of these revisions by number"})
 	PathNeverTracked = define1("path_never_tracked", folder, Message{
 		Advice:  "check that path, which is shown relative to the folder's root",
@@ -35,8 +31,8 @@ var (
 	RollbackNotSent = define("rollback_not_sent", Message{
 		Advice: "roll it back on a machine that sends changes to this folder",
 	})
-	RollbackParentChanged = define1("rollback_parent_changed", path, Message{Advice: "roll back {path:argument} instead"})
-	RollbackIncomplete    = define("rollback_incomplete", Message{
+	PathObstructed     = define("path_obstructed", Message{})
+	RollbackIncomplete = define("rollback_incomplete", Message{
 		Advice:  "roll back the other paths individually",
 		Actions: do(action.TerminalAdvice("or use `lockstep restore` to recover what is available")),
 	})
@@ -46,11 +42,7 @@ var (
 	RollbackPreviewStale = define("rollback_preview_stale", Message{
 		Advice: "nothing was rolled back; preview the rollback again",
 	})
-	NotDeleted         = define("not_deleted", Message{})
-	UndeleteObstructed = define("undelete_obstructed", Message{
-		Advice:  "move that file away",
-		Actions: do(action.TerminalAdvice("or get a copy with `lockstep restore`")),
-	})
+	NotDeleted   = define("not_deleted", Message{})
 	UndoTooLarge = define("undo_too_large", Message{Advice: "undo one subdirectory at a time"})
 )
 
@@ -80,21 +72,6 @@ var (
 
 // Failures for lack of a quorum. Their advice ends with the machines to switch on; see Error.WithVoters.
 var (
-	JoinUnavailable = define("join_unavailable", Message{
-		Class:  ClassNoQuorum,
-		Advice: "nothing was changed and the token is still valid",
-		Retry:  true,
-	})
-	JoinUndecided = define1("join_undecided", path, Message{
-		Class: ClassNoQuorum,
-		Advice: "this machine will be admitted when enough machines are online, unless the token expires first; " +
-			"to finish, try again with the same home directory ({path:plain})",
-	})
-	CopyNotAdmitted = define1("copy_not_admitted", cause, Message{
-		Class:  ClassNoQuorum,
-		Text:   "the other machines cannot be reached, or too few of them are online to admit this one",
-		Advice: "your files are untouched; try again when they are on",
-	})
 	LeaveCutOff = define("leave_cut_off", Message{
 		Advice:  "try again when it is in sync with them",
 		Actions: do(action.TerminalAdvice("use --force to leave without telling them")),

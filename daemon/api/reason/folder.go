@@ -2,18 +2,8 @@ package reason
 
 import "github.com/lockstep-sync/lockstep/daemon/api/action"
 
-// untilRootIsBack is the advice for a folder whose directory cannot be used.
-const untilRootIsBack = "no files are deleted on other machines, and syncing resumes when the folder is back"
-
-const readOnlyHint = "no files are deleted on other machines, and syncing resumes when the disk is back; " +
-	"to send what is there now instead, stop syncing the folder here, and add it again as send-only"
-
 // Actions that several reasons share.
 var (
-	locateFolder = action.MoveFolder("{folder}").If("if you moved it")
-	sendAgain    = do(locateFolder, action.RemoveFolder("{folder}").If("to stop syncing it"),
-		action.TerminalAdvice("add it again with `lockstep folder add PATH --name NAME --mode send`"))
-	addAgain       = action.SyncHere("", "{folder}").If("then")
 	seeStatusThere = do(action.ShowStatus().On("{nodes}").If("for details"))
 	undoLocally    = do(action.Revert("{folder}").If("to undo local changes"))
 	sendOrRestore  = do(
@@ -37,9 +27,8 @@ var (
 		Text: "revision {revision} has reached {count} of {total} machines",
 	})
 	// count: nodes in sync.
-	OutOfSync   = define3("out_of_sync", unworded(count), unworded(total), revision, Message{Text: "out of sync at revision {revision}"})
-	AwaitingLog = define("awaiting_log", Message{Text: "checking the cluster for newer revisions"})
-	Scanning    = define("scanning", Message{Text: "scanning for local changes"})
+	OutOfSync = define3("out_of_sync", unworded(count), unworded(total), revision, Message{Text: "out of sync at revision {revision}"})
+	Scanning  = define("scanning", Message{Text: "scanning for local changes"})
 	// The count includes paths that the daemon has just written, until it has checked them for edits.
 	Ingesting = define1("ingesting", count, Message{
 		Text:     "processing {count} changed paths",
@@ -92,10 +81,6 @@ var (
 
 // The progress of a transfer.
 var (
-	// nodes: those that are offline.
-	NoSources = define1("no_sources", nodes, Message{
-		Text: "no other machine with this folder is online, so downloads wait for {nodes:or}",
-	})
 	SourcesPaused = define2("sources_paused", folder, nodes, Message{
 		Text:    "downloads wait because the folder is paused on {nodes}",
 		Actions: do(action.ResumeFolder("{folder}").On("{nodes}")),
@@ -129,25 +114,10 @@ var (
 		Singular: "1 incoming change is not applied because this machine is send-only",
 	})
 	PathsBlocked = define1("paths_blocked", count, Message{Text: "{count} paths are blocked", Singular: "1 path is blocked"})
-	SpaceNeeded  = define("space_needed", Message{Text: "a disk is full", Advice: "free some space and syncing will resume"})
 	StillSynced  = define2("still_synced", folder, count, Message{
 		Text:     "{count} paths match ignore rules but still sync",
 		Singular: "1 path matches an ignore rule but still syncs",
 		Actions:  do(action.ForgetIgnored("{folder}").If("to stop that without deleting anything")),
-	})
-	OtherProgramSyncs = define1("other_program_syncs", text("program"), Message{
-		Text:   "{program} seems to be syncing this directory still, and two programs can undo each other's changes",
-		Advice: "let it download every file, and then stop it from syncing the directory",
-	})
-	HasPlaceholders = define2("has_placeholders", count, path, Message{
-		Text:     "{count} files, such as {path}, are only placeholders of another sync program, and will not sync",
-		Singular: "{path} is only a placeholder of another sync program, and will not sync",
-		Advice: "first choose \"Always keep on this device\" in OneDrive, \"Keep Downloaded\" or \"Download Now\" in iCloud Drive, " +
-			"\"Make always available locally\" in Nextcloud, or \"Make available offline\" in Dropbox",
-	})
-	RulesNotTranslated = define1("rules_not_translated", path, Message{
-		Text:   "the ignore rules in {path} are not translated, so files that they match will sync",
-		Advice: "first put the rules that you need into a file named .lockstepignore in the directory that you are adding",
 	})
 	IgnoredHere = define1("ignored_here", count, Message{
 		Text:     "{count} paths of the folder are not synced on this machine, because .lockstep/ignore matches them",
@@ -158,14 +128,6 @@ var (
 		Singular: "1 file on this machine does not sync, because {path} is freed or excluded",
 		Advice:   "move or ignore what you saved there",
 		Actions:  do(action.KeepPath("{folder}", "{path}").If("to sync that place again")),
-	})
-	Unwatched = define1("unwatched", count, Message{
-		Text:     "{count} directories cannot be watched and are scanned periodically",
-		Singular: "1 directory cannot be watched and is scanned periodically",
-		Actions:  do(action.Diagnose()),
-	})
-	EventsDropped = define2("events_dropped", at, text("remedy"), Message{
-		Text: "the system dropped file events at {time}, so {remedy}",
 	})
 	ConflictsOpen = define1("conflicts_open", count, Message{
 		Severity: SeverityChoice,
@@ -184,49 +146,13 @@ var (
 		Advice:    "free some space (or inodes, if `df -i` shows none) and syncing will resume",
 		OnWindows: "free some space and syncing will resume",
 	})
-	RootMissing = define1("root_missing", path, Message{
-		Text:    "the directory {path} is missing: it was moved or deleted, or its disk is not mounted",
-		Advice:  untilRootIsBack + "; if you deleted it, remove the folder here and sync it again to get the files back",
-		Actions: do(locateFolder),
-	})
-	RootEmpty = define1("root_empty", path, Message{
-		Text:    "the directory {path} is empty and has no folder marker: its disk is not mounted, or it was moved or emptied",
-		Advice:  untilRootIsBack + "; if you deleted it, remove the folder here and sync it again to get the files back",
-		Actions: do(locateFolder),
-	})
-	RootUnreadable = define2("root_unreadable", path, text("error"), Message{
-		Text:   "the directory {path} cannot be read: {error}",
-		Advice: untilRootIsBack,
-	})
-	RootDenied = define1("root_denied", path, Message{
+	// RootUnusable means that the directory or its marker is missing or unreadable, or belongs to something else.
+	RootUnusable = worded("root_unusable", SeverityError)
+	RootDenied   = define1("root_denied", path, Message{
 		Text:      "Lockstep is not allowed to read the directory {path}",
 		Advice:    "no files are deleted on other machines; give the daemon's user access to it with chmod or chown",
 		OnWindows: "no files are deleted on other machines; " + windowsAccess,
 		OnMacOS:   "no files are deleted on other machines; " + macOSAccess,
-	})
-	MarkerMissing = define1("marker_missing", path, Message{
-		Text:    "the directory {path} has no folder marker: another disk is mounted there, or its .lockstep directory was deleted",
-		Advice:  untilRootIsBack + "; removing the folder here and adding it again leaves identical files untouched",
-		Actions: do(action.RemoveFolder("{folder}").If("if only .lockstep was deleted"), addAgain),
-	})
-	MarkerUnreadable = define2("marker_unreadable", path, text("error"), Message{
-		Text:   "the folder marker {path} cannot be read: {error}",
-		Advice: untilRootIsBack,
-	})
-	MarkerMismatch = define2("marker_mismatch", path, text("error"), Message{
-		Text:    "the marker {path} belongs to another folder ({error}): another disk is mounted there, or that folder was copied there with its .lockstep directory",
-		Advice:  untilRootIsBack + "; if it is a copy, delete the marker",
-		Actions: do(action.RemoveFolder("{folder}").If("once you have deleted it"), addAgain),
-	})
-	ReadOnlyEmpty = define2("read_only_empty", folder, path, Message{
-		Text:    "the read-only directory {path} is empty: its disk is not mounted, or it was erased",
-		Advice:  readOnlyHint,
-		Actions: sendAgain,
-	})
-	ReadOnlyReplaced = define2("read_only_replaced", folder, path, Message{
-		Text:    "the read-only directory {path} lacks most of the files that were synced from it: another disk is mounted there, or it was erased",
-		Advice:  readOnlyHint,
-		Actions: sendAgain,
 	})
 	// at: of the backup's last change, if known.
 	RootRestored = define1("root_restored", path, Message{
@@ -241,15 +167,7 @@ var (
 
 // Causes of a failed request.
 var (
-	FolderNotLocal = define1("folder_not_local", folder, Message{
-		Text:    "folder \"{folder}\" is not on this machine",
-		Actions: do(action.SyncHere("", "{folder}").If("to add it")),
-	})
-	WaitFailed   = define2("wait_failed", folder, cause, Message{Text: "folder \"{folder}\" cannot finish syncing: {cause:it}"})
-	PeersPending = define2("peers_pending", nodes, revision, Message{
-		Text:    "revision {revision} has not reached {nodes} yet",
-		Actions: seeStatusThere,
-	})
+	WaitFailed = define2("wait_failed", folder, cause, Message{Text: "folder \"{folder}\" cannot finish syncing: {cause:it}"})
 	PeerHalted = define2("peer_halted", node, unworded(text("error")), Message{
 		Text:    "the folder is halted on {node}",
 		Actions: seeStatusThere,
@@ -271,10 +189,6 @@ var (
 		Text:    "no other machine that syncs it is reachable",
 		Advice:  "switch one on",
 		Actions: do(action.Diagnose().If("to check the connections")),
-	})
-	SavesPending = define1("saves_pending", nodes, Message{
-		Text:    "this machine's saves have not all reached {nodes} yet",
-		Actions: seeStatusThere,
 	})
 	SavesNeedQuorum = define1("saves_need_quorum", nodes, Message{
 		Text:   "some saves cannot be passed to {nodes} directly",

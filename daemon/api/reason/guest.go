@@ -2,8 +2,6 @@ package reason
 
 import "github.com/lockstep-sync/lockstep/daemon/api/action"
 
-const hintReadOnlyShare = "ask the owner for write access"
-
 // States of a folder that someone else shares. Nodes has the owner's machine.
 var (
 	InSyncWithOwner = define2("in_sync_with_owner", nodes, revision, Message{
@@ -24,42 +22,16 @@ var (
 	NoRoomForShare = define("no_room_for_share", Message{
 		Text:    "the owner's changes are not received because the disk with Lockstep's home directory is nearly full",
 		Advice:  "free some space and syncing will resume",
-		Actions: do(lowerReserve),
+		Actions: do(LowerReserve),
 	})
 	ReadOnlyShareChanges = define2("read_only_share_changes", folder, count, Message{
 		Text:     "{count} local changes are not sent because the share is read-only",
 		Singular: "1 local change is not sent because the share is read-only",
-		Advice:   hintReadOnlyShare,
+		Advice:   "ask the owner for write access",
 		Actions:  undoLocally,
 	})
-	ChangedByReader = define2("changed_by_reader", folder, text("change"), Message{
-		Text:    "{change}, and the share is read-only",
-		Advice:  hintReadOnlyShare,
-		Actions: undoLocally,
-	})
-	RefusedSavesKept = define2("refused_saves_kept", path, count, Message{
-		Text:     "the owner refused some saves; {count} versions that you have since replaced or deleted are kept in {path}",
-		Singular: "the owner refused some saves; 1 version that you have since replaced or deleted is kept in {path}",
-	})
-	// paths: the first paths.
-	LeftOutOfTree = define2("left_out_of_tree", text("paths"), count, Message{
-		Text:     "{count} paths are left out, because " + couldDoHarm + ": {paths}",
-		Singular: "1 path is left out, because " + couldDoHarm + ": {paths}",
-	})
-	// paths: the first paths.
-	LeftToOwner = define2("left_to_owner", text("paths"), count, Message{
-		Text: "{count} paths are left alone, because only the owner's computers can change symlinks, ignore files, Git folders, " +
-			"hooks or database journals, or remove a folder that has one: {paths}",
-		Singular: "1 path is left alone, because only the owner's computers can change symlinks, ignore files, Git folders, " +
-			"hooks or database journals, or remove a folder that has one: {paths}",
-	})
-	NotSentToOwner = define2("not_sent_to_owner", folder, count, Message{
-		Text:     "{count} local changes have not been sent",
-		Singular: "1 local change has not been sent",
-		Actions:  do(action.ShowHistory("{folder}")),
-	})
 	NotRestorable = define1("not_restorable", path, Message{
-		Text:    "{path} is withheld, because " + couldDoHarm,
+		Text:    "{path} is withheld, because " + CouldDoHarm,
 		Actions: do(action.TerminalAdvice("`lockstep history cat` shows a file's content or a symlink's target")),
 	})
 	SharesLeftOut = define1("shares_left_out", list("failures"), Message{
@@ -117,5 +89,5 @@ var (
 	})
 )
 
-// couldDoHarm says why a guest withholds some of the owner's files, and a member some of a person's.
-const couldDoHarm = "other people's symlinks, Git directories, hooks, settings and database journals could do harm here"
+// CouldDoHarm says why a guest withholds some of the owner's files, and a member some of a person's.
+const CouldDoHarm = "other people's symlinks, Git directories, hooks, settings and database journals could do harm here"

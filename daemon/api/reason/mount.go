@@ -1,14 +1,7 @@
 package reason
 
-import "github.com/lockstep-sync/lockstep/daemon/api/action"
-
 // Conditions of a mount.
 var (
-	MountStale = define1("mount_stale", path, Message{
-		Text:    "its process has ended, so {path:plain} cannot be used",
-		Advice:  "mount the folder again",
-		Actions: do(action.Shell("lockstep unmount %s", "{path}").If("to clean up instead")),
-	})
 	// path: the directory that has the files.
 	MountUnsaved = define3("mount_unsaved", folder, path, count, Message{
 		Text:     "{count} files that were written through a mount of {folder:quoted} may not have been saved, and are kept in {path:plain}",

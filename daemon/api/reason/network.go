@@ -6,8 +6,10 @@ const otherWaysIn = "use a VPN or a relay"
 
 // Actions for machines that cannot reach each other.
 var (
-	restart     = action.Shell("lockstep restart").If("then")
-	listenWide  = action.Shell("lockstep config set listen 0.0.0.0:7417")
+	// Restart follows a change of the configuration.
+	Restart = action.Shell("lockstep restart").If("then")
+	// ListenWide has this machine listen on all its addresses.
+	ListenWide  = action.Shell("lockstep config set listen 0.0.0.0:7417")
 	advertise   = action.Shell("lockstep config set advertise HOST:PORT").If("if you forward it by hand")
 	setUpRelay  = action.Shell("lockstep relay serve").If("to set up a relay").At("on a machine that has a public address")
 	relayToken  = action.Shell("lockstep relay token").At(onRelayThenHere)
@@ -65,7 +67,7 @@ var (
 		Text: "no machine has a public address, which matters only for syncing away from this network",
 		Actions: do(
 			action.Shell("lockstep config set port_mapping true").If("to have the router forward a port").At("on a machine that stays here"),
-			restart,
+			Restart,
 			setUpRelay,
 		),
 	})
@@ -77,7 +79,7 @@ var (
 	// address: the IP address that the machine listens on.
 	MappingWrongInterface = define1("mapping_wrong_interface", text("address"), Message{
 		Text:    "no port is mapped, because this machine listens only on {address}, which does not lead to the router",
-		Actions: do(listenWide, restart),
+		Actions: do(ListenWide, Restart),
 	})
 	RouterSilent = define("router_silent", Message{
 		Text:    "no router answers requests to forward a port",

@@ -31,12 +31,6 @@ var (
 	NewSavesAwaitHistory = define1("new_saves_await_history", cause, Message{
 		Text: "new saves will be added to history when {cause}",
 	})
-	VotersBack = define2("voters_back", nodes, unworded(count), Message{Text: "{nodes:all} are back", Singular: "{nodes} is back"})
-	// count: how many of them are needed.
-	SomeVotersBack = define2("some_voters_back", nodes, count, Message{
-		Text:     "{count} of {nodes:all} are back",
-		Singular: "{nodes:any} is back",
-	})
 )
 
 // Causes of a blocked path, which needs action from the user. DiskFull is also
@@ -80,11 +74,7 @@ var (
 		Text:   "files that this machine's \"only\" setting or .lockstep/ignore leaves out are in the way",
 		Advice: "move them out of the folder; history does not have them, so deleting them cannot be undone",
 	})
-	NameCollision   = define1("name_collision", path, Message{Text: "this filesystem cannot distinguish its name from {path}"})
-	NameUnsupported = define1("name_unsupported", failure, Message{
-		Text: "this filesystem cannot store the name ({error}); rename it on another machine",
-	})
-	Rejected          = define1("rejected", text("why"), Message{Text: "the cluster rejected the change: {why}"})
+	NameCollision     = define1("name_collision", path, Message{Text: "this filesystem cannot distinguish its name from {path}"})
 	IgnoreFileBlocked = define2("ignore_file_blocked", path, cause, Message{
 		Text: "it is no longer tracked, but the ignore file {path} that covers it is blocked: {cause}",
 	})
@@ -178,7 +168,6 @@ var (
 
 // Causes of a delay that normally ends without action from the user.
 var (
-	InTransaction     = define("in_transaction", Message{Text: "it is part of an open transaction"})
 	TransactionFailed = define2("transaction_failed", path, text("file"), Message{
 		Text:   "a failed transaction keeps {path} from syncing, and edits there will move to .lockstep/reverted",
 		Advice: "stop the processes that have {file} open",
@@ -196,28 +185,20 @@ var (
 	InGitDirectory = define("in_git_directory", Message{
 		Text: "another machine has changed this Git directory, which is updated when enough machines are back",
 	})
-	InGitWorkTree         = define("in_git_work_tree", Message{Text: gitWorkTreeWaits})
-	AwaitingPull          = define("awaiting_pull", Message{Text: "it is about to be updated"})
-	ChangedDuringPull     = define("changed_during_pull", Message{Text: "it was changed locally during the update"})
-	DirectoryNotEmpty     = define("directory_not_empty", Message{Text: "the directory is not empty"})
-	FileBusy              = define("file_busy", Message{Text: "a program has it open for writing"})
-	ContentUnavailable    = define("content_unavailable", Message{Text: "no online machine has its content"})
-	IgnoreFileUnavailable = define("ignore_file_unavailable", Message{
-		Text: "no online machine has this ignore file, so new files in and below its directory are not committed yet",
-	})
-	IgnoreUpdateUnavailable = define("ignore_update_unavailable", Message{
-		Text: "no online machine has the new version of this ignore file, so the previous rules still apply",
-	})
+	InGitWorkTree      = define("in_git_work_tree", Message{Text: gitWorkTreeWaits})
+	AwaitingPull       = define("awaiting_pull", Message{Text: "it is about to be updated"})
+	ChangedDuringPull  = define("changed_during_pull", Message{Text: "it was changed locally during the update"})
+	DirectoryNotEmpty  = define("directory_not_empty", Message{Text: "the directory is not empty"})
+	FileBusy           = define("file_busy", Message{Text: "a program has it open for writing"})
+	ContentUnavailable = define("content_unavailable", Message{Text: "no online machine has its content"})
+	// IgnoreFileUnavailable replaces ContentUnavailable for an ignore file.
+	IgnoreFileUnavailable = worded("ignore_file_unavailable", SeverityNotice)
 )
 
 // Causes of an ignored path.
 var (
-	IgnoreRule        = define1("ignore_rule", text("rule"), Message{Text: "it matches the rule {rule}"})
-	IgnoreFileInvalid = define2("ignore_file_invalid", path, text("error"), Message{
-		Text: "the ignore file {path} cannot be used: {error}",
-	})
 	PathWithheld = define("path_withheld", Message{
-		Text: "it is not installed on this machine, because " + couldDoHarm,
+		Text: "it is not installed on this machine, because " + CouldDoHarm,
 	})
 	NameWithheld = define("name_withheld", Message{
 		Text:   "it was not sent, because a person has stored something under this name that machines do not install",
@@ -226,7 +207,6 @@ var (
 	IgnoredLocally = define("ignored_locally", Message{
 		Text: "a rule in .lockstep/ignore matches it, so this machine neither sends nor receives it",
 	})
-	Excluded     = define1("excluded", text("rule"), Message{Text: "it is excluded on this machine by {rule}"})
 	PathStranded = define2("path_stranded", path, text("setting"), Message{
 		Text:    "it is excluded on this machine by {setting}, so what is saved there does not sync",
 		Actions: do(action.KeepPath("{folder}", "{path}").If("to sync it")),

@@ -4,10 +4,6 @@ import "github.com/lockstep-sync/lockstep/daemon/api/action"
 
 // Failures of commands that add or change people and their devices.
 var (
-	PersonHasDevice = define1("person_has_device", text("device"), Message{
-		Advice:  "choose another name",
-		Actions: do(action.ReportLost("{device:plain}").If("if that device is lost")),
-	})
 	TooManyDevices = define("too_many_devices", Message{Advice: "remove one that is no longer used"})
 )
 

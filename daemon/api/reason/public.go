@@ -6,27 +6,16 @@ import "github.com/lockstep-sync/lockstep/daemon/api/action"
 var (
 	SiteOnLoopback = define1("site_on_loopback", text("url"), Message{
 		Text:    "links and WebDAV are served at {url}, which only this machine can open",
-		Actions: do(listenWide.If("for other devices"), restart),
+		Actions: do(ListenWide.If("for other devices"), Restart),
 	})
-	SiteWithoutLAN = define("site_without_lan", Message{
-		Text:    "links and WebDAV cannot be served to the local network, because this machine has no address in one",
-		Advice:  "connect it to your home network",
-		Actions: do(action.ServeLinks().If("to serve them on the internet instead")),
-	})
-	SiteUnreadable = define1("site_unreadable", failure, Message{
-		Text:    "public access is off, because its settings are damaged ({error})",
-		Actions: do(action.ServeLinks().If("to set it up again"), action.StopServing().If("otherwise")),
-	})
+	// SiteUnserved means that the settings, the network or a certificate of the user's own do not allow serving.
+	SiteUnserved = worded("site_unserved", SeverityError)
 	// at: the expiry.
 	SiteNotRenewed = define3("site_not_renewed", text("host"), at, cause, Message{
 		Text: "the certificate for {host} expires on {time:date}, and could not be renewed: {cause}",
 	})
 	SiteExpired = define3("site_expired", text("host"), at, cause, Message{
 		Text: "the certificate for {host} expired on {time:date}: {cause}",
-	})
-	SiteRenewing = define("site_renewing", Message{
-		Text:    "it is being renewed",
-		Actions: do(action.ShowSite().If("to check again")),
 	})
 	SiteCutOff   = define2("site_cut_off", text("url"), cause, Message{Text: "links and WebDAV at {url} do not open: {cause}"})
 	SiteRelayOff = define1("site_relay_off", text("host"), Message{
@@ -66,22 +55,5 @@ var (
 		Text:    "links and WebDAV cannot be served on that port ({error})",
 		Advice:  "free the port",
 		Actions: do(action.ServeLinks().If("to choose another")),
-	})
-	WebDAVNotEncrypted = define1("webdav_not_encrypted", text("address"), Message{
-		Text:    "links and WebDAV cannot be served, because passwords and files would reach {address} without encryption",
-		Advice:  "set up links again, with the IP address of your proxy if you have one",
-		Actions: do(action.ServeLinks()),
-	})
-	WebDAVSharesOrigin = define1("webdav_shares_origin", text("address"), Message{
-		Text:    "links and WebDAV cannot be served at {address}, which belongs to the web interface",
-		Actions: do(action.ServeLinks().If("to choose another port or host name")),
-	})
-	WebDAVBadCertificate = define1("webdav_bad_certificate", failure, Message{
-		Text:    "links and WebDAV cannot be served, because the certificate cannot be used ({error})",
-		Actions: do(action.ServeWithCertificate().If("to name its files again")),
-	})
-	WebDAVCertificateExpired = define2("webdav_certificate_expired", path, at, Message{
-		Text:   "the certificate for links and WebDAV expired on {time:date}",
-		Advice: "put a renewed one into {path}",
 	})
 )

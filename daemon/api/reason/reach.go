@@ -200,7 +200,7 @@ var (
 	ListenElsewhere = define2("listen_elsewhere", text("address"), count, Message{
 		Text:    "because this machine listens only on {address}",
 		Advice:  "have this machine listen on all its addresses",
-		Actions: do(action.Shell("lockstep config set listen 0.0.0.0:%s", "{count}"), restart),
+		Actions: do(action.Shell("lockstep config set listen 0.0.0.0:%s", "{count}"), Restart),
 	})
 )
 

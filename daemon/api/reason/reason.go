@@ -17,6 +17,8 @@ package reason
 
 import (
 	"encoding/json"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,8 +56,10 @@ type Reason struct {
 	Cause *Reason `json:"cause,omitempty"`
 	// Since is what has happened since the action that is reported. Its advice replaces that for the action.
 	Since *Reason `json:"since,omitempty"`
-	// Actions are those from Saying or Error.WithActions. They stay in this process, so that no peer can suggest a command.
-	Actions []action.Action `json:"-"`
+	// Hint replaces the advice of the code, and Actions follow those of the code. Peers send only codes, so that none
+	// of them can suggest a command.
+	Hint    string          `json:"hint,omitempty"`
+	Actions []action.Action `json:"actions,omitempty"`
 }
 
 // New returns a reason that has no data. It is for a code that was stored, or has come from a peer.
@@ -67,9 +71,36 @@ var Other = define1("other", text("text"), Message{Text: "{text:worded}"})
 // Saying returns a reason that has only words. It is for what no program has to recognize, and what is neither stored nor
 // sent to peers.
 func Saying(text string, actions ...action.Action) *Reason {
-	r := Other(text)
-	r.Actions = actions
-	return r
+	return Other(text).WithActions(actions...)
+}
+
+// Sayingf is like Saying, and formats a text that quotes no command. Any backtick in it is a part of a name, and is escaped.
+func Sayingf(format string, args ...any) *Reason {
+	return Other(strings.ReplaceAll(fmt.Sprintf(format, args...), "`", `\x60`))
+}
+
+// Note is like Sayingf for something that only informs.
+var Note = worded("note", SeverityInfo)
+
+// WithHint returns a copy of r with the given Hint.
+func (r *Reason) WithHint(hint string) *Reason {
+	c := *r
+	c.Hint = hint
+	return &c
+}
+
+// WithActions returns a copy of r with more Actions. If the folder is not known yet, name it ThisFolder.
+func (r *Reason) WithActions(actions ...action.Action) *Reason {
+	c := *r
+	c.Actions = slices.Concat(r.Actions, actions)
+	return &c
+}
+
+// DueTo returns a copy of r with the given Cause, which adds no words. Its advice applies if r has none.
+func (r *Reason) DueTo(cause *Reason) *Reason {
+	c := *r
+	c.Cause = cause
+	return &c
 }
 
 // Introducing is like Saying for words that lead up to a cause. The cause keeps its code and its advice.
@@ -104,6 +135,9 @@ func (r *Reason) String() string {
 	return string(r.Code) + " {" + rest
 }
 
+// ThisFolder is a value in Reason.Actions that InFolder replaces.
+const ThisFolder = "{folder}"
+
 // InFolder returns a copy of r in which r and its causes name the given folder.
 // It returns nil if r is nil.
 func (r *Reason) InFolder(name string) *Reason {
@@ -113,6 +147,15 @@ func (r *Reason) InFolder(name string) *Reason {
 	c := *r
 	c.Folder = name
 	c.Cause = r.Cause.InFolder(name)
+	c.Actions = nil
+	for _, a := range r.Actions {
+		c.Actions = append(c.Actions, a.Fill(func(value string) string {
+			if value == ThisFolder {
+				return name
+			}
+			return value
+		}))
+	}
 	return &c
 }
 

@@ -9,12 +9,6 @@ var (
 		Text:     "{node} has not heard yet that access was taken away, and can still allow the old access whenever it runs",
 		Advice:   "leave your other machines on, and connect {node} to them; if you cannot, keep it switched off",
 	})
-	SiteLapsed = define("site_lapsed", Message{
-		Text: "this machine turns away phones, links, logins and guests, because it has been without your other " +
-			"machines for about a day and may have missed a revocation",
-		Advice:  "switch on or reconnect your other machines",
-		Actions: do(action.MakeServer().If("to let this one work alone once they are back")),
-	})
 )
 
 // What may keep a link or a login from working. Nodes is the machine that serves it.
@@ -49,10 +43,6 @@ var (
 	SiteLacksFolder = define2("site_lacks_folder", folder, nodes, Message{
 		Text:   "{nodes} does not store all of {folder}, so files open only while a machine that has them is on",
 		Advice: "leave this machine on, or sync the whole folder and keep its history on {nodes} too",
-	})
-	LinkLacksChanges = define2("link_lacks_changes", folder, title, Message{
-		Text:    "the link may not show this machine's latest changes to {folder}, because they have not synced yet",
-		Actions: do(action.ShowStatus()),
 	})
 )
 
@@ -101,26 +91,5 @@ var (
 	GuestNearQuota = define4("guest_near_quota", folder, text("share"), bytes, totalBytes, Message{
 		Text:    "{share:quoted} has used {bytes} of its quota of {total_bytes} in {folder}",
 		Actions: do(action.SetQuota("{folder}", "{share}").If("to allow more")),
-	})
-	GuestNeedsAddress = define1("guest_needs_address", cause, Message{
-		Text: "the guest can connect only from this network or over a VPN, because none of your machines has a public address",
-	})
-	GuestOnlyLoopback = define("guest_only_loopback", Message{
-		Text:    "the guest cannot connect from another machine, because the invitation has only loopback addresses",
-		Advice:  "have this machine listen on its network, and invite the guest again",
-		Actions: do(listenWide, restart),
-	})
-)
-
-// Why a machine keeps people's apps waiting.
-var (
-	AppsAwaitStart = define("apps_await_start", Message{
-		Text:    "people's apps are paused, because this machine has not caught up since it started",
-		Advice:  "switch on or reconnect your other machines",
-		Actions: do(action.Recover().If("if they are gone for good")),
-	})
-	AppsSuperseded = define("apps_superseded", Message{
-		Text:   "people's apps are paused on this machine, because another was recovered from its backup",
-		Advice: "connect the apps to that machine, or join this one to it",
 	})
 )

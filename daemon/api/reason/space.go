@@ -2,7 +2,8 @@ package reason
 
 import "github.com/lockstep-sync/lockstep/daemon/api/action"
 
-var lowerReserve = action.TerminalAdvice("or lower free_space_reserve with `lockstep config set`")
+// LowerReserve follows the advice to free some space.
+var LowerReserve = action.TerminalAdvice("or lower free_space_reserve with `lockstep config set`")
 
 // What takes space on this machine, and what it has no room for.
 var (
@@ -25,7 +26,7 @@ var (
 		Text: "this machine has no room for more history of {folder} from other machines, nor for uploads, " +
 			"because less than twice free_space_reserve is free",
 		Advice:  "free at least {bytes} plus the size of what is to be stored",
-		Actions: do(lowerReserve),
+		Actions: do(LowerReserve),
 	})
 	// Bytes is the size of the current files.
 	SpaceTooSmall = define2("space_too_small", folder, bytes, Message{
@@ -40,25 +41,5 @@ var (
 	SoleKeeper = define("sole_keeper", Message{
 		Text:    "losing that machine could lose older versions, and files that no other machine has",
 		Actions: do(action.AddBackup().If("for a second copy on a disk or in a bucket")),
-	})
-)
-
-// What a folder will need on this machine. TotalBytes is the room that there is.
-var (
-	FilesDoNotFit = define2("files_do_not_fit", bytes, totalBytes, Message{
-		Text:    "the files do not fit: they need about {bytes}, and this disk has room for {total_bytes}",
-		Advice:  "free some space, choose another disk, or sync only some paths",
-		Actions: do(action.TerminalAdvice("select them with --only")),
-	})
-	CopyFillsDisk = define2("copy_fills_disk", bytes, totalBytes, Message{
-		Text: "the files' history needs up to {bytes} more, but beyond {total_bytes} this machine stops storing " +
-			"the history of other machines' changes, and refuses uploads",
-		Advice:  "free some space",
-		Actions: do(lowerReserve),
-	})
-	CopyDoesNotFit = define1("copy_does_not_fit", bytes, Message{
-		Text: "the files will sync, but their history needs up to {bytes} more, which this machine cannot spare; " +
-			"a file that you overwrite can then be restored only if another machine or a backup has stored it",
-		Advice: "the folder's status will say whether one has",
 	})
 )

@@ -91,7 +91,7 @@ var (
 	VersionNoRoom = define1("version_no_room", path, Message{
 		Text:    "there is no room to copy {path} into history, and no other machine has stored it, so this version is lost if you overwrite it",
 		Advice:  "connect a machine that keeps this folder's history, or free some space",
-		Actions: do(lowerReserve),
+		Actions: do(LowerReserve),
 	})
 	VersionOverwritten = define1("version_overwritten", path, Message{
 		Text:   "{path} changed again before its committed version was copied into history, so that version cannot be restored",
@@ -106,15 +106,6 @@ var (
 // Notices about damage to this node's data. ChunksMissing may be the cause of
 // VersionsAffected, and either may be the cause of GCBlocked.
 var (
-	Quarantined = define3("quarantined", text("outcome"), path, at, Message{
-		Severity: SeverityInfo,
-		Text:     "{time:date}: {outcome} (you can delete the corrupt copy at {path:plain})",
-	})
-	ChunksRepaired = define1("chunks_repaired", count, Message{
-		Severity: SeverityInfo,
-		Text:     "corrupt packs were repaired: all {count:plain} affected chunks were recovered from local files and other members",
-		Singular: "corrupt packs were repaired: the affected chunk was recovered from a local file or another member",
-	})
 	// count: missing. total: missing and recovered.
 	ChunksMissing = define2("chunks_missing", count, total, Message{
 		Severity: SeverityError,
@@ -134,13 +125,6 @@ var (
 		Topic:  TopicFault,
 		Text:   "{time}: a disk reported an error: {error:plain}",
 		Advice: "failed operations are retried automatically; check the system log for signs of a failing disk",
-	})
-	SnapshotCorrupt = define1("snapshot_corrupt", at, Message{
-		Text: "{time:date}: a Raft snapshot was corrupt and is being replaced",
-	})
-	SnapshotReplaced = define1("snapshot_replaced", at, Message{
-		Severity: SeverityInfo,
-		Text:     "{time:date}: a Raft snapshot was corrupt and has been replaced; nothing was lost",
 	})
 	SnapshotFailed = define1("snapshot_failed", text("error"), Message{
 		Topic:  TopicFault,
@@ -175,7 +159,7 @@ var (
 		Severity: SeverityError,
 		Text:     "there is no room for the history of {folder} on this machine, so a version that you overwrite is lost unless another machine has stored it",
 		Advice:   "history will catch up once you free some space",
-		Actions:  do(lowerReserve, seeSpace),
+		Actions:  do(LowerReserve, seeSpace),
 	})
 	HistoryLeft = define2("history_left", folder, path, Message{
 		Severity: SeverityInfo,

@@ -12,8 +12,7 @@ import (
 // Actions returns those that go with the Hint of each reason. It skips nil reasons.
 func Actions(reasons ...*reason.Reason) (actions []action.Action) {
 	for _, r := range reasons {
-		adviser, _ := adviserOf(r)
-		actions = append(actions, OwnActions(adviser)...)
+		actions = append(actions, OwnActions(adviserOf(r))...)
 	}
 	return actions
 }

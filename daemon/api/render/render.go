@@ -54,28 +54,32 @@ func Message(r *reason.Reason) string {
 
 // Hint returns the advice for r, or else for its cause. It returns "" if there is none.
 func Hint(r *reason.Reason) string {
-	adviser, m := adviserOf(r)
-	return expand(m.Advice, adviser)
+	return ownHint(adviserOf(r))
+}
+
+func ownHint(r *reason.Reason) string {
+	m, _ := r.Code.Message()
+	return cmp.Or(r.Hint, expand(m.Advice, r))
 }
 
 // adviserOf returns the first of r and its causes that has advice or actions.
-func adviserOf(r *reason.Reason) (*reason.Reason, reason.Message) {
+func adviserOf(r *reason.Reason) *reason.Reason {
 	for ; r != nil; r = r.Cause {
 		if r.Since != nil {
 			return adviserOf(r.Since)
 		}
-		if m, _ := r.Code.Message(); m.Advice != "" || len(m.Actions)+len(r.Actions) > 0 {
-			return r, m
+		if m, _ := r.Code.Message(); m.Advice != "" || r.Hint != "" || len(m.Actions)+len(r.Actions) > 0 {
+			return r
 		}
 	}
-	return &reason.Reason{}, reason.Message{}
+	return &reason.Reason{}
 }
 
 // Advice returns the advice for e. Unlike Hint, it does not fall back on the
 // advice for the cause. If e is due to missing voters, it ends with which to switch on.
 func Advice(e *reason.Error) string {
 	m, _ := e.Reason.Code.Message()
-	advice := expand(m.Advice, &e.Reason)
+	advice := ownHint(&e.Reason)
 	if e.HasAdviceOfCause {
 		advice = Hint(e.Reason.Cause)
 	}
@@ -166,9 +170,9 @@ func expand(template string, r *reason.Reason) string {
 		case "{when}":
 			return when(r)
 		case "{nodes:all}":
-			return listNodes(nodes, len(nodes), "and")
+			return AllNodes(nodes, "and")
 		case "{nodes:any}":
-			return listNodes(nodes, len(nodes), "or")
+			return AllNodes(nodes, "or")
 		case "{nodes:plain}":
 			return strings.Join(nodes, ", ")
 		case "{nodes:or}":
@@ -199,7 +203,7 @@ func expand(template string, r *reason.Reason) string {
 		case "{time}":
 			return r.Time.Local().Format(time.TimeOnly)
 		case "{time:date}":
-			return r.Time.Local().Format("2006-01-02 15:04")
+			return Date(r.Time)
 		case "{time:day}":
 			return r.Time.Local().Format(time.DateOnly)
 		case "{detail:quoted}":
@@ -244,6 +248,11 @@ func places(r *reason.Reason) string {
 // lists of more than three.
 func Nodes(names []string) string { return listNodes(names, 3, "and") }
 
+// AllNodes is like Nodes, but leaves none out, and puts the conjunction before the last.
+func AllNodes(names []string, conjunction string) string {
+	return listNodes(names, len(names), conjunction)
+}
+
 func listNodes(names []string, limit int, conjunction string) string {
 	var items []string
 	for _, name := range names[:min(len(names), limit)] {
@@ -257,6 +266,9 @@ func listNodes(names []string, limit int, conjunction string) string {
 	}
 	return strings.Join(items, "")
 }
+
+// Date formats a day and a time of day, in the local time zone.
+func Date(t time.Time) string { return t.Local().Format("2006-01-02 15:04") }
 
 // RoundTrip formats a round-trip time that is given in seconds, such as "0.4ms" or "82ms".
 func RoundTrip(seconds float64) string {

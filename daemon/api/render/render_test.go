@@ -1,6 +1,7 @@
 package render
 
 import (
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
@@ -196,9 +197,10 @@ func TestText(t *testing.T) {
 		{paused.InFolder("docs"), "docs: syncing is paused on this machine; run `lockstep folder resume docs`"},
 		{&reason.Reason{Code: reason.Paused.Code(), Cause: reason.AllPaused()}, "syncing is paused on this machine; run `lockstep resume`"},
 		{reason.Other("{count}\nsecond line"), "{count}; second line"},
-		{reason.CommitNoQuorum([]string{"a", "b"}, "tag", nil), "tag: too few machines are online"},
+		{reason.Sayingf("%s is gone", "`a`").WithHint("look for it"), `\x60a\x60 is gone; look for it`},
+		{reason.Saying("it waits", action.ResumeFolder(reason.ThisFolder)).InFolder("docs"), "it waits; run `lockstep folder resume docs`"},
 		{reason.FolderRemoved("docs", "/docs"), `folder "docs" was removed from Lockstep on all machines; its files remain at /docs`},
-		{reason.SnapshotCorrupt(time.Date(2026, 3, 4, 5, 6, 7, 0, time.Local)), "2026-03-04 05:06: a Raft snapshot was corrupt and is being replaced"},
+		{reason.Paused("docs", time.Date(2026, 3, 4, 5, 6, 7, 0, time.Local)), "syncing is paused on this machine until 2026-03-04 05:06; run `lockstep folder resume docs`"},
 		{
 			&reason.Reason{Code: reason.VersionsAffected.Code(), Cause: reason.ChunksMissing(1200, 1203), Detail: "a, b"},
 			"corrupt packs were found: 1200 chunks are not on any online member, and will be fetched when one that has them comes online (3 recovered); affected versions include a, b",
@@ -216,17 +218,17 @@ func TestAdviceWithoutQuorum(t *testing.T) {
 	one := reason.VotersAwaited([]string{"a"}, 1)
 	either := reason.VotersAwaited([]string{"a", "b"}, 1)
 	for _, tt := range []struct {
-		code   reason.Code
-		voters *reason.Reason
-		want   string
+		failure *reason.Reason
+		voters  *reason.Reason
+		want    string
 	}{
-		{reason.CommitNotProposed.Code(), nil, "nothing was changed; try again when enough machines are online"},
-		{reason.CommitNotProposed.Code(), one, `nothing was changed; switch on or reconnect "a" and try again`},
-		{reason.CommitNotProposed.Code(), reason.UpgradeOtherNodes([]string{"a"}), `nothing was changed; upgrade Lockstep on "a" and try again`},
-		{reason.JoinUnavailable.Code(), either, "nothing was changed and the token is still valid; " +
+		{reason.CommitNotProposed(), nil, "nothing was changed; try again when enough machines are online"},
+		{reason.CommitNotProposed(), one, `nothing was changed; switch on or reconnect "a" and try again`},
+		{reason.CommitNotProposed(), reason.UpgradeOtherNodes([]string{"a"}), `nothing was changed; upgrade Lockstep on "a" and try again`},
+		{reason.CommitNotProposed().WithHint("the token is still valid"), either, "the token is still valid; " +
 			`switch on or reconnect "a" or "b" and try again`},
 	} {
-		if got := Advice(reason.Errorf(reason.New(tt.code), "refused").WithVoters(tt.voters)); got != tt.want {
+		if got := Advice(reason.Errorf(tt.failure, "refused").WithVoters(tt.voters)); got != tt.want {
 			t.Errorf("got %q, want %q", got, tt.want)
 		}
 	}
@@ -238,8 +240,24 @@ func TestWindowsPathsKeepTheirBackslashes(t *testing.T) {
 		`\\nas\photos`:           `"\\nas\photos"`,
 		`/home/sam/a\b`:          `"/home/sam/a\\b"`,
 	} {
-		if got := Message(reason.RootMissing(path)); !strings.Contains(got, want) {
+		if got := Message(reason.RootDenied(path)); !strings.Contains(got, want) {
 			t.Errorf("%s lacks %s", got, want)
 		}
+	}
+}
+
+// The CLI puts reasons into words itself, so it must receive their advice.
+func TestAdviceReachesClients(t *testing.T) {
+	sent := reason.Saying("it waits", action.ResumeFolder("docs")).WithHint("be patient")
+	data, err := json.Marshal(sent)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var received reason.Reason
+	if err := json.Unmarshal(data, &received); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := ForTerminal(received.InFolder("docs")), "it waits; be patient; run `lockstep folder resume docs`"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -360,8 +360,8 @@ func TestStatusJSONIncludesNoticeText(t *testing.T) {
 	handlers := api.Handlers{}
 	api.OpStatus.Handle(handlers, func(context.Context, api.StatusRequest) (api.Status, error) {
 		st := api.Status{
-			Cluster:       api.ClusterStatus{Halted: true, Reasons: []*reason.Reason{reason.StoppedPreparing("its log is corrupt")}},
-			NoticeReasons: []*reason.Reason{reason.ChunksRepaired(2)},
+			Cluster:       api.ClusterStatus{Halted: true, Reasons: []*reason.Reason{reason.StoppedRejoining("its log is corrupt", reason.Saying("It is preparing to repair its state"))}},
+			NoticeReasons: []*reason.Reason{reason.Note("corrupt packs were repaired")},
 		}
 		summary.CompleteStatus(&st, time.Now())
 		return st, nil
@@ -376,11 +376,11 @@ func TestStatusJSONIncludesNoticeText(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		`"reasons":[{"code":"stopped_preparing"`,
+		`"reasons":[{"code":"stopped_rejoining"`,
 		`"notice":"this machine stopped: its log is corrupt. It is preparing to repair its state"`,
-		`"problems":[{"code":"halted","cause":{"code":"stopped_preparing"`,
-		`"notice_reasons":[{"code":"chunks_repaired","count":2}]`,
-		`"notices":["corrupt packs were repaired: all 2 `,
+		`"problems":[{"code":"halted","cause":{"code":"stopped_rejoining"`,
+		`"notice_reasons":[{"code":"note","detail":"corrupt packs were repaired"}]`,
+		`"notices":["corrupt packs were repaired"`,
 	} {
 		if !strings.Contains(string(raw), want) {
 			t.Errorf("%s does not contain %s", raw, want)

@@ -6,6 +6,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
@@ -62,5 +63,7 @@ func PathCause(f api.FolderStatus, cause *reason.Reason) *reason.Reason {
 	case f.Share.Cause.Is(reason.OwnerRevoked):
 		return f.Share.Cause
 	}
-	return reason.ChangedByReader(f.Name, readerWords[cause.Code])
+	return reason.Saying(readerWords[cause.Code] + ", and the share is read-only").
+		WithHint("ask the owner for write access").
+		WithActions(action.Revert(f.Name).If("to undo local changes"))
 }

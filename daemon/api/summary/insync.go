@@ -126,7 +126,7 @@ func HeadUnknown(c api.ClusterStatus) *reason.Reason {
 	case !c.HasQuorum || c.Removed:
 		return reason.HeadUnknown(QuorumCause(c))
 	case c.Stale:
-		return reason.AwaitingLog()
+		return awaitingLog
 	}
 	return UpgradeNeeded(c)
 }

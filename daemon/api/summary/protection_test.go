@@ -18,8 +18,8 @@ func TestNoticesOfBrokenProtectionAreProblems(t *testing.T) {
 		reason.AppFilesLost("sam", 2):                                            1,
 		reason.DriveSavesRefused("docs", "no"):                                   1,
 		reason.SiteUnaware("nas"):                                                1,
-		reason.ChunksRepaired(2):                                                 0,
-		reason.AppsAwaitStart():                                                  0,
+		reason.Note("corrupt packs were repaired"):                               0,
+		reason.Saying("people's apps are paused"):                                0,
 		reason.OwnFolderNotBackedUp("sam"):                                       0,
 	} {
 		st := api.Status{Cluster: api.ClusterStatus{HasQuorum: true}, NoticeReasons: []*reason.Reason{notice}}

@@ -6,11 +6,13 @@ package summary
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/bytesize"
@@ -28,7 +30,7 @@ func Folder(f api.FolderStatus, c api.ClusterStatus, now time.Time) []*reason.Re
 	if f.State == api.StateHalted {
 		out := reasonList{haltReason(f)}
 		if f.Share != nil {
-			out.addCount(reason.NotSentToOwner.Code(), f.Name, sendableChanges(f))
+			out.sayCount(sendableChanges(f), "local change has not been sent", "local changes have not been sent", action.ShowHistory(f.Name))
 		}
 		return append(out, peerProblems(f.Nodes)...)
 	}
@@ -58,6 +60,8 @@ func Stable(f api.FolderStatus, c api.ClusterStatus) []*reason.Reason {
 		return r.Is(reason.SourcesPaused) && !waitsForResume
 	})
 }
+
+var awaitingLog = reason.Saying("checking the cluster for newer revisions")
 
 // reasonList collects reasons and skips those that do not apply.
 type reasonList []*reason.Reason
@@ -89,9 +93,9 @@ func (l *reasonList) addOnNode(code reason.Code, node string, n int) {
 }
 
 // sayCount adds words that follow the number n, unless that is zero.
-func (l *reasonList) sayCount(n int, singular, plural string) {
+func (l *reasonList) sayCount(n int, singular, plural string, actions ...action.Action) {
 	if n > 0 {
-		l.say(english.Plural(n, singular, plural))
+		*l = append(*l, reason.Saying(english.Plural(n, singular, plural), actions...))
 	}
 }
 
@@ -153,7 +157,7 @@ func activity(f api.FolderStatus, c api.ClusterStatus, now time.Time) (out reaso
 	case f.AppliedRevision < f.HeadRevision:
 		out.say(fmt.Sprintf("applying revision %d", f.HeadRevision))
 	case c.Stale:
-		out.add(*reason.AwaitingLog())
+		out.add(*awaitingLog)
 	case upgrade != nil:
 		out.add(*upgrade)
 	default:
@@ -192,7 +196,10 @@ func receiving(f api.FolderStatus, c api.ClusterStatus) (out reasonList) {
 				offline = append(offline, m.Name)
 			}
 		}
-		out.addNodes(reason.NoSources.Code(), offline)
+		if len(offline) > 0 {
+			names := api.MachineTitles(c.Nodes).OfAll(offline)
+			out.say("no other machine with this folder is online, so downloads wait for " + strings.Join(names, " or "))
+		}
 	}
 	return out
 }
@@ -236,7 +243,7 @@ func conditions(f api.FolderStatus) (out reasonList) {
 	out.addCount(reason.PathsBlocked.Code(), f.Name, len(f.Blocked)-neverSyncedPaths(f))
 	out.sayCount(neverSyncedPaths(f), "special file or mount point is never synced", "special files or mount points are never synced")
 	if slices.ContainsFunc(f.Blocked, func(b api.BlockedPath) bool { return b.Cause.Is(reason.DiskFull) }) {
-		out.add(*reason.SpaceNeeded())
+		out.add(*reason.Saying("a disk is full").WithHint("free some space and syncing will resume"))
 	}
 	if f.Stranded != nil {
 		out.add(strandedReason(f))
@@ -246,13 +253,14 @@ func conditions(f api.FolderStatus) (out reasonList) {
 	out.sayCount(f.Withheld,
 		"symlink, Git directory, hook, setting or database journal of another person is not installed on this machine",
 		"symlinks, Git directories, hooks, settings or database journals of other people are not installed on this machine")
-	out.addCount(reason.Unwatched.Code(), f.Name, f.Unwatched)
+	out.sayCount(f.Unwatched, "directory cannot be watched and is scanned periodically",
+		"directories cannot be watched and are scanned periodically", action.Diagnose())
 	if !f.EventsLost.IsZero() {
 		remedy := "the folder was rescanned"
 		if f.Rescanning {
 			remedy = "the folder is being rescanned"
 		}
-		out.add(*reason.EventsDropped(f.EventsLost, remedy))
+		out.add(*reason.Sayingf("the system dropped file events at %s, so %s", f.EventsLost.Local().Format(time.TimeOnly), remedy))
 	}
 	out.addCount(reason.ConflictsOpen.Code(), f.Name, f.ConflictsOpen)
 	return out

@@ -1,7 +1,6 @@
 package summary
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -227,7 +226,7 @@ func TestProblems(t *testing.T) {
 func TestReceivingWithoutSources(t *testing.T) {
 	c := api.ClusterStatus{Nodes: []api.ClusterMember{{Name: "a", Online: true}, {Name: "relay", Online: true}, {Name: "laptop"}}}
 	got := receiving(api.FolderStatus{PendingFiles: 1, Nodes: []api.FolderNode{{Name: "a", Online: true, Self: true}}}, c)
-	if last := got[len(got)-1]; last.Code != reason.NoSources.Code() || !slices.Equal(last.Nodes, []string{"laptop"}) {
+	if last := got[len(got)-1]; !strings.HasSuffix(render.Message(last), "downloads wait for laptop") {
 		t.Errorf("last reason = %+v", last)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
 // SyncedWith names the machines whose files match this one's although there is no quorum: each has
@@ -127,11 +128,15 @@ func AwaitingHistory(saves int, c api.ClusterStatus) *reason.Reason {
 // QuorumReturn says what has to happen for a cluster to have a quorum again.
 func QuorumReturn(c api.ClusterStatus) *reason.Reason {
 	advice := QuorumAdvice(c)
-	switch {
-	case advice == nil:
+	if advice == nil {
 		return reason.Saying("the machines that are online have agreed to carry on")
-	case advice.Count == len(advice.Nodes):
-		return reason.VotersBack(advice.Nodes, advice.Count)
 	}
-	return reason.SomeVotersBack(advice.Nodes, advice.Count)
+	names := api.MachineTitles(c.Nodes).OfAll(advice.Nodes)
+	switch {
+	case advice.Count == 1:
+		return reason.Sayingf("%s is back", render.AllNodes(names, "or"))
+	case advice.Count == len(advice.Nodes):
+		return reason.Sayingf("%s are back", render.AllNodes(names, "and"))
+	}
+	return reason.Sayingf("%d of %s are back", advice.Count, render.AllNodes(names, "and"))
 }

@@ -26,7 +26,7 @@ import (
 // recoverAlone makes this node the only member of the cluster. If no history is left, it reports that until ctx is
 // done. The recovery then stays pending, so the next start says the same, unless the stores have been put back.
 func (n *stoppedNode) recoverAlone(ctx context.Context, c *cluster.FatalError) error {
-	n.setStatus(reason.StoppedRecovering(c.Reason))
+	n.setStatus(reason.StoppedRejoining(c.Reason, reason.Saying("It is recovering the cluster from its own data")))
 	n.releaseStores()
 	if err := BeginRecover(n.home, c); err != nil {
 		return err

@@ -274,12 +274,18 @@ func awaitAdmission(ctx context.Context, next *transport.Identity, admit admitFu
 // explainRefusal tells the user why a copy was not admitted.
 func (n *stoppedNode) explainRefusal(err error) error {
 	n.log.Warn("the cluster did not admit this copy", "error", err)
-	why := reason.CopyNotAdmitted(cluster.AdmissionAdvice(err))
+	why := reason.Saying("the other machines cannot be reached, or too few of them are online to admit this one").
+		WithHint("your files are untouched; try again when they are on").
+		DueTo(cluster.AdmissionAdvice(err))
 	switch {
 	case errors.Is(err, join.ErrOriginalRunning):
-		why = reason.CopyOriginalRunning(n.cfg.Name)
+		why = reason.Sayingf("this machine cannot carry on under its name, because the other %q is still running", n.cfg.Name).
+			WithHint("switch that machine off first").
+			WithActions(action.RejoinAsNew().If("to keep both"))
 	case errors.Is(err, join.ErrRemoved):
-		why = reason.CopyNotMember()
+		why = reason.Saying("this machine's key is no longer a member of the cluster").
+			WithHint("your files are kept").
+			WithActions(action.Invite().At("on another machine"), action.JoinAgain().If("with that invite"))
 	case errors.Is(err, join.ErrBadRequest), errors.Is(err, transport.ErrIncompatible):
 		return cluster.JoinError(string(n.home), err)
 	}

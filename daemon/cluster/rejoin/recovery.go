@@ -140,7 +140,7 @@ func newStoppedNode(h home.Dir, o Options, c *cluster.FatalError) (*stoppedNode,
 	if n.releaseStores == nil {
 		n.releaseStores = func() {}
 	}
-	n.status = reason.StoppedPreparing(c.Reason)
+	n.status = reason.StoppedRejoining(c.Reason, reason.Saying("It is preparing to repair its state"))
 	if err = n.load(); err != nil {
 		o.Log.Warn("cannot read the stores of the stopped node", "error", err)
 	}
@@ -226,7 +226,10 @@ func (n *stoppedNode) apply(ctx context.Context, c *cluster.FatalError) error {
 	case cluster.Recover:
 		return n.recoverAlone(ctx, c)
 	case cluster.Suspend:
-		n.setStatus(reason.StoppedBadEntry(c.Reason))
+		outlook := reason.Saying("Your files are untouched, and its history and checkpoints can still be read. Install the version of " +
+			"Lockstep that the other machines run, and restart it").
+			WithActions(action.JoinAgain().If("if they run this version, a machine is faulty or hostile; after setting up a new cluster"))
+		n.setStatus(reason.Stopped(c.Reason, outlook))
 		<-ctx.Done()
 		return nil
 	}

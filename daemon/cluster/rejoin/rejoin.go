@@ -44,7 +44,7 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 	if err != nil {
 		return err
 	}
-	n.setStatus(reason.StoppedRejoining(c.Reason))
+	n.setStatus(reason.StoppedRejoining(c.Reason, reason.Saying("It is rejoining the cluster. Your files and queued changes are safe")))
 	for {
 		var r join.Response
 		next, err = withNewKey(n.home, next, func(next *transport.Identity) (err error) {
@@ -66,7 +66,10 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 		case errors.Is(err, join.ErrRemoved):
 			n.setStatus(reason.StoppedRemoved(c.Reason))
 		case errors.Is(err, errNoAnswer) && errors.Is(err, transport.ErrIncompatible):
-			n.setStatus(reason.StoppedIncompatible(c.Reason, cluster.VersionCause(err)))
+			outlook := reason.Saying("It cannot rejoin because the members that answer run an incompatible version of Lockstep. Install " +
+				"the same version on every machine").
+				DueTo(cluster.VersionCause(err))
+			n.setStatus(reason.Stopped(c.Reason, outlook))
 		case errors.Is(err, errNoAnswer) && !errors.Is(err, errRecovererSilent):
 			n.setStatus(reason.StoppedUnreachable(n.peerNames(n.self), c.Reason))
 		default:

@@ -64,22 +64,23 @@ func (t *task) withReason(r materialize.Result) materialize.Result {
 	case materialize.Busy:
 		r.Reason = reason.FileBusy()
 	case materialize.Missing:
-		r.Reason = reason.New(t.missingCode())
+		r.Reason = t.whyMissing()
 	default:
 		return ioFailure(reason.WriteFailed.Code(), r.Err)
 	}
 	return r
 }
 
-// missingCode says what it means that no peer has t's content.
-func (t *task) missingCode() reason.Code {
+// whyMissing says what it means that no peer has t's content.
+func (t *task) whyMissing() *reason.Reason {
 	switch {
 	case t.New.Name != ignore.Name:
-		return reason.ContentUnavailable.Code()
+		return reason.ContentUnavailable()
 	case t.previous().Old.Exists():
-		return reason.IgnoreUpdateUnavailable.Code()
+		return reason.IgnoreFileUnavailable("no online machine has the new version of this ignore file, so the previous rules still apply")
 	}
-	return reason.IgnoreFileUnavailable.Code()
+	return reason.IgnoreFileUnavailable(
+		"no online machine has this ignore file, so new files in and below its directory are not committed yet")
 }
 
 // unstorable returns why the filesystem cannot hold the result of t, or nil if it can.
@@ -89,7 +90,7 @@ func unstorable(c vfs.Capabilities, t *task) *reason.Reason {
 	}
 	needsName := t.New.Name != t.Old.Name || t.Old.OffDisk()
 	if err := c.CheckName(t.New.Name); err != nil && needsName {
-		return reason.NameUnsupported(err)
+		return reason.Sayingf("this filesystem cannot store the name (%s); rename it on another machine", err)
 	}
 	return nil
 }

@@ -46,8 +46,7 @@ func MayBeErased(err error) bool {
 		return false
 	}
 	switch failure.Reason.Code {
-	case reason.ContentPurged.Code(), reason.NotInHistory.Code(), reason.PathNeverTracked.Code(), reason.UnknownRevisionName.Code(),
-		reason.UnknownFolder.Code():
+	case reason.ContentPurged.Code(), reason.NotInHistory.Code(), reason.PathNeverTracked.Code(), reason.UnknownFolder.Code():
 		return true
 	}
 	return false

@@ -113,7 +113,8 @@ func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, e
 			return head, err
 		}
 		if !ok {
-			return head, reason.Errorf(reason.UnknownRevisionName(f.Name), "folder %q has no tag %q", f.Name, r.Text)
+			unknown := reason.NotInHistory().WithHint(`a revision is a number, head, head~N, a tag, or a time such as "2h ago"`)
+			return head, reason.Errorf(unknown, "folder %q has no tag %q", f.Name, r.Text).WithActions(action.ShowTags(f.Name))
 		}
 		want = t.Revision
 	default:

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -204,5 +206,7 @@ func (g *guestLimits) report() (count uint64, notice string) {
 	if len(names) > maxNamedPaths {
 		list += ", ..."
 	}
-	return uint64(len(names)), api.Message(reason.LeftToOwner(list, len(names)))
+	notice = english.Plural(len(names), "path is", "paths are") + " left alone, because only the owner's computers can change " +
+		"symlinks, ignore files, Git folders, hooks or database journals, or remove a folder that has one: " + render.Inert(list)
+	return uint64(len(names)), notice
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/author"
 	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -420,7 +421,8 @@ func rollbackParents(
 				return err
 			}
 		default:
-			return reason.Errorf(reason.RollbackParentChanged(api.DisplayPath(p[:i])), "roll back %s: %s is now a %s",
+			obstructed := reason.PathObstructed().WithHint("roll back " + shell.Quote(api.DisplayPath(p[:i])) + " instead")
+			return reason.Errorf(obstructed, "roll back %s: %s is now a %s",
 				api.DisplayPath(p), api.DisplayPath(p[:i]), now.Entry.Kind)
 		}
 	}

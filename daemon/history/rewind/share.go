@@ -163,7 +163,7 @@ func (t *editTranslator) locate(p id.Path) entry.Location {
 	}
 	parent, exists := t.tree.Child(t.locate(dir))
 	if !exists {
-		t.tree.Fail(reason.Errorf(reason.RollbackParentChanged(""), "%s has no directory", api.DisplayPath(p)))
+		t.tree.Fail(reason.Errorf(reason.PathObstructed(), "%s has no directory", api.DisplayPath(p)))
 	}
 	return entry.Location{Parent: parent, Name: p.Base()}
 }

@@ -422,7 +422,9 @@ func (u *undeletePlan) checkTarget(x meta.Version) error {
 	case u.target == "" || len(u.paths) > 0:
 		return nil
 	case u.res.Occupied > 0:
-		return reason.Errorf(reason.UndeleteObstructed(),
+		obstructed := reason.PathObstructed().WithHint("move that file away").
+			WithActions(action.TerminalAdvice("or get a copy with `lockstep restore`"))
+		return reason.Errorf(obstructed,
 			"undelete %s: another file is in its place or in that of a parent directory", name)
 	case u.res.Older > 0, u.res.Skipped > 0:
 		return nil

@@ -14,8 +14,11 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/placeholder"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -234,21 +237,37 @@ func (s *survey) findings() (Findings, error) {
 	}
 	for _, program := range programs {
 		if s.syncing[program.name] {
-			s.warn(reason.OtherProgramSyncs(program.name))
+			s.warn(stillSyncing(program.name))
 		}
 	}
 	if overlapsOneDrive(s.root) {
-		s.warn(reason.OtherProgramSyncs(OneDrive))
+		s.warn(stillSyncing(OneDrive))
 	}
 	if s.placeholders > 0 {
-		s.warn(reason.HasPlaceholders(s.placeholders, string(s.firstPlaceholder)))
+		s.warn(hasPlaceholders(s.placeholders, string(s.firstPlaceholder)))
 	}
 	for _, file := range s.untranslated[:min(len(s.untranslated), maxUntranslated)] {
-		s.warn(reason.RulesNotTranslated(file))
+		s.warn(reason.Sayingf("the ignore rules in %s are not translated, so files that they match will sync", render.Quoted(file)).
+			WithHint("first put the rules that you need into a file named .lockstepignore in the directory that you are adding"))
 	}
 	return s.found, nil
 }
 
 func (s *survey) warn(cause *reason.Reason) {
 	s.found.Warnings = append(s.found.Warnings, api.NewWarning(cause))
+}
+
+func stillSyncing(program string) *reason.Reason {
+	return reason.Sayingf("%s seems to be syncing this directory still, and two programs can undo each other's changes", program).
+		WithHint("let it download every file, and then stop it from syncing the directory")
+}
+
+func hasPlaceholders(count int, first string) *reason.Reason {
+	subject := render.Quoted(first) + " is only a placeholder"
+	if count > 1 {
+		subject = fmt.Sprintf("%s, such as %s, are only placeholders", english.Plural(count, "file", ""), render.Quoted(first))
+	}
+	return reason.Saying(subject + " of another sync program, and will not sync").
+		WithHint(`first choose "Always keep on this device" in OneDrive, "Keep Downloaded" or "Download Now" in iCloud Drive, ` +
+			`"Make always available locally" in Nextcloud, or "Make available offline" in Dropbox`)
 }

@@ -154,7 +154,9 @@ func (s *Service) invite(ctx context.Context, op string, r api.ShareAddRequest) 
 	}
 	invitation := api.ShareInvitation{Guest: s.describe(folder.Name, share), Token: token.String(), Replaced: exists}
 	if onlyLoopback(token.Members) {
-		invitation.Cause = reason.GuestOnlyLoopback()
+		invitation.Cause = reason.Saying("the guest cannot connect from another machine, because the invitation has only loopback addresses").
+			WithHint("have this machine listen on its network, and invite the guest again").
+			WithActions(reason.ListenWide, reason.Restart)
 	}
 	return invitation, nil
 }

@@ -147,7 +147,8 @@ func (s *Service) freeDeviceName(ctx context.Context, op string, cmd command.Sha
 		return err
 	}
 	if earlier.PairBy.IsZero() || earlier.share.Person != cmd.Person {
-		return reason.Errorf(reason.PersonHasDevice(earlier.Name), "%s: there is already a device called %s", op, earlier.Name)
+		return reason.Errorf(reason.GuestNameTaken(), "%s: there is already a device called %s", op, earlier.Name).
+			WithActions(action.ReportLost(earlier.Name).If("if that device is lost"))
 	}
 	revocation := earlier.revocation()
 	revocation.By = cmd.By

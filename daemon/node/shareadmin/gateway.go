@@ -199,7 +199,8 @@ func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker, by co
 	serving := s.opts.Sites.Await(ctx, at, content)
 	if !subject.flushed && !r.UploadOnly && !content.Past {
 		title := spelling.Title(folder.Name, folder.Directory())
-		serving.Warn(reason.LinkLacksChanges(folder.Name, title))
+		serving.Warn(reason.Sayingf("the link may not show this machine's latest changes to %s, because they have not synced yet",
+			cmp.Or(title, folder.Name)).WithActions(action.ShowStatus()))
 	}
 	isFile := root.Entry.Kind == entry.File
 	return api.ShareLink{Guest: link, Serving: serving, URL: at.URL + "/link/" + secret + "/", File: isFile}, nil

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
@@ -162,7 +163,10 @@ func (s *Server) Notice() *reason.Reason {
 	if !slices.ContainsFunc(shares, isActive) {
 		return nil
 	}
-	return reason.SiteLapsed()
+	return reason.Saying("this machine turns away phones, links, logins and guests, because it has been without your other " +
+		"machines for about a day and may have missed a revocation").
+		WithHint("switch on or reconnect your other machines").
+		WithActions(action.MakeServer().If("to let this one work alone once they are back"))
 }
 
 // checkServing fails if this machine serves no guests at all.

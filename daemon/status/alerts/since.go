@@ -1,12 +1,16 @@
 package alerts
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/meta"
 )
+
+var sinceRevoked = reason.Saying("it has since been revoked, but may have been used")
 
 // since says what has happened since the alert was raised, judging by the current state v: for example, that the action
 // was undone or the folder was removed. The result becomes reason.Reason.Since, and replaces the alert's usual advice.
@@ -38,72 +42,70 @@ func (a alert) since(v *meta.View, now time.Time) (*reason.Reason, error) {
 		if err != nil || len(remaining) > 0 {
 			return nil, err
 		}
-		return reason.SinceRevoked(), nil
+		return sinceRevoked, nil
 	}
-	code, err := a.outcome(v)
-	if err != nil || code == "" {
-		return nil, err
-	}
-	return &reason.Reason{Code: code, Folder: a.Cause.Folder, Revision: a.Cause.Revision, Detail: a.Cause.Detail}, nil
+	return a.outcome(v)
 }
 
-// outcome does the work of since for an alert about a folder. It returns the code of what has happened since the alert,
-// or "" if the alert's advice still applies.
-func (a alert) outcome(v *meta.View) (reason.Code, error) {
+// outcome does the work of since for an alert about a folder.
+func (a alert) outcome(v *meta.View) (*reason.Reason, error) {
 	grantsAccess := a.isAboutLoginOrLink() || a.Cause.Code == reason.AccessAdded.Code() || a.Cause.Code == reason.FolderShared.Code()
 	f, exists, err := v.Folder(a.Folder)
 	switch {
 	case err != nil:
-		return "", err
+		return nil, err
 	case !exists, f.Destroyed():
-		return reason.SinceDestroyed.Code(), nil
+		return reason.Saying("the folder has since been destroyed").
+			WithActions(reason.FindInCheckpoints), nil
 	case f.Removed && a.Cause.Code == reason.RemovedEverywhere.Code():
-		return "", nil
+		return nil, nil
 	case f.Removed && grantsAccess:
-		return reason.SinceAccessEnded.Code(), nil
+		return reason.Saying("that access ended when the folder was removed, but may have been used"), nil
 	case f.Removed:
-		return reason.SinceRemoved.Code(), nil
+		return reason.Saying("the folder has since been removed").
+			WithActions(action.RestoreFolder(a.Cause.Folder).If("if that was not intended")), nil
 	}
 
 	switch a.Cause.Code {
 	case reason.RemovedEverywhere.Code():
-		return reason.SinceUndone.Code(), nil
+		return reason.SinceUndone(), nil
 	case reason.AccessAdded.Code():
-		return "", nil
+		return nil, nil
 	case reason.FolderShared.Code(), reason.LoginAdded.Code(), reason.LinkAdded.Code():
 		shares, err := v.Shares().All()
 		stillShared := slices.ContainsFunc(shares, func(s meta.Share) bool {
 			return s.Folder == f.ID && s.Name == a.Cause.Detail && !s.Revoked
 		})
 		if err != nil || stillShared {
-			return "", err
+			return nil, err
 		}
 		if a.isAboutLoginOrLink() {
 			// Do not call this undone, because a thief would revoke a link after using it.
-			return reason.SinceRevoked.Code(), nil
+			return sinceRevoked, nil
 		}
-		return reason.SinceUndone.Code(), nil
+		return reason.SinceUndone(), nil
 	case reason.LeftToServer.Code():
 		r, err := v.Keepers(f.ID).Replication()
 		if err != nil || r.Copies == 1 {
-			return "", err
+			return nil, err
 		}
-		return reason.SinceUndone.Code(), nil
+		return reason.SinceUndone(), nil
 	case reason.CopiesLowered.Code():
 		if copiesLowered(a.Cause.Total, f.Options[meta.OptionCopies]) != nil {
-			return "", nil
+			return nil, nil
 		}
-		return reason.SinceUndone.Code(), nil
+		return reason.SinceUndone(), nil
 	case reason.RetentionShortened.Code():
 		if retentionShortened(a.Cause.Detail, f.Options[meta.OptionRetention]) != nil {
-			return "", nil
+			return nil, nil
 		}
 		pruned, err := countPruned(v.In(f.ID))
 		if pruned > a.Pruned {
 			// Revisions were pruned in the meantime, and restoring the policy does not bring them back.
-			return reason.SincePolicyRestored.Code(), err
+			return reason.Saying("the policy has since been put back").
+				WithActions(action.ShowCheckpoints().If("for anything that was pruned meanwhile")), err
 		}
-		return reason.SinceUndone.Code(), err
+		return reason.SinceUndone(), err
 	}
 	return a.revisionOutcome(v.In(a.Folder))
 }
@@ -129,26 +131,31 @@ func countPruned(folder *meta.FolderView) (count uint64, err error) {
 
 // revisionOutcome is like outcome, for an alert whose advice is to go back to a revision: one about a mass rewrite or a
 // deleted tag.
-func (a alert) revisionOutcome(folder *meta.FolderView) (reason.Code, error) {
+func (a alert) revisionOutcome(folder *meta.FolderView) (*reason.Reason, error) {
 	retained, _, _, err := folder.Retained(a.base())
 	switch {
 	case err != nil:
-		return "", err
+		return nil, err
 	case a.Harm.Undone:
-		return reason.SinceUndone.Code(), nil
+		return reason.SinceUndone(), nil
 	case !retained:
-		return reason.SincePruned.Code(), nil
+		return reason.Sayingf("revision %d has since been pruned", a.Cause.Revision).
+			WithActions(reason.FindInCheckpoints), nil
 	case a.OthersCommitted:
-		return reason.SinceOthersCommitted.Code(), nil
+		return reason.SinceOthersCommitted(a.Cause.Folder, a.Cause.Revision), nil
 	case a.Cause.Code != reason.TagDeleted.Code():
-		return "", nil
+		return nil, nil
 	}
 	tag, exists, err := folder.Tag(a.Cause.Detail)
 	switch {
 	case err != nil || !exists:
-		return "", err
+		return nil, err
 	case tag.Revision == a.base():
-		return reason.SinceUndone.Code(), nil
+		return reason.SinceUndone(), nil
 	}
-	return reason.SinceTagMoved.Code(), nil
+	return reason.Sayingf("it exists again, so it was moved from revision %d", a.Cause.Revision).
+		WithActions(
+			action.DeleteTag(a.Cause.Detail, a.Cause.Folder).If("to move it back"),
+			action.Tag(a.Cause.Detail, a.Cause.Folder, fmt.Sprint(a.Cause.Revision)).If("then"),
+		), nil
 }

@@ -2,6 +2,7 @@ package alerts
 
 import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -37,7 +38,8 @@ func (s *Service) stillHeld(a alert, v *meta.View) *reason.Reason {
 		return nil
 	}
 	if a.Cause.Since.Is(reason.SinceUndone) {
-		return reason.SinceTakenOver(expires)
+		return reason.Sayingf("that has since been undone; this machine keeps its former copy in a checkpoint until %s",
+			render.Date(expires))
 	}
 	return reason.SinceCheckpoint(a.Cause.Folder, expires)
 }

@@ -87,9 +87,9 @@ func TestFindings(t *testing.T) {
 		skipped = api.LevelSkipped
 	)
 	broken := errors.New("broken")
-	disconnect := func(cause reason.Code) func(*Facts) {
+	disconnect := func(cause *reason.Reason) func(*Facts) {
 		return func(f *Facts) {
-			f.Members[0].Connection = api.Connection{Route: api.RouteUnreachable, Cause: reason.New(cause)}
+			f.Members[0].Connection = api.Connection{Route: api.RouteUnreachable, Cause: cause}
 		}
 	}
 	covered := map[string]bool{}
@@ -107,11 +107,11 @@ func TestFindings(t *testing.T) {
 		}, note, "", "enable-linger"},
 		{"reachability", "macOS", func(f *Facts) {
 			f.OS = "darwin"
-			disconnect(reason.NoRoute.Code())(f)
+			disconnect(reason.NoRoute())(f)
 		}, note, "b", "Privacy & Security > Local Network"},
 		{"reachability", "Windows", func(f *Facts) {
 			f.OS = "windows"
-			disconnect(reason.NoResponse.Code())(f)
+			disconnect(reason.Saying("nothing answers at its address"))(f)
 		}, note, "b", "Allow an app through firewall"},
 		{"disk", "denied on macOS", func(f *Facts) {
 			f.OS = "darwin"
@@ -200,12 +200,12 @@ func TestFindings(t *testing.T) {
 		{"reachability", "alone", func(f *Facts) { f.Members = nil }, note, "", "losing its disk loses the history"},
 		{"reachability", "direct", func(*Facts) {}, api.LevelOK, "b", "direct (round trip: 1.2ms)"},
 		{"reachability", "relayed", func(f *Facts) {
-			f.Members[0].Connection = api.Connection{Route: api.RouteRelayed, Via: "c", RTTS: 0.08, Cause: reason.NoResponse("")}
+			f.Members[0].Connection = api.Connection{Route: api.RouteRelayed, Via: "c", RTTS: 0.08, Cause: reason.Saying("nothing answers at its address")}
 		}, api.LevelOK, "b", "relayed via c (round trip: 80ms)"},
 		{"reachability", "hung", func(f *Facts) { f.Members[0].Answered = false }, note, "b", "did not answer"},
-		{"reachability", "stopped", disconnect(reason.PortClosed.Code()), note, "b", "nothing is listening"},
-		{"reachability", "moved", disconnect(reason.NoResponse.Code()), note, "b", "lockstep machine set b address=HOST:PORT"},
-		{"reachability", "refused", disconnect(reason.NotRecognized.Code()), note, "b", "a member that it knows"},
+		{"reachability", "stopped", disconnect(reason.Saying("nothing is listening on its port")), note, "b", "nothing is listening"},
+		{"reachability", "moved", disconnect(reason.Saying("nothing answers at its address")), note, "b", "lockstep machine set b address=HOST:PORT"},
+		{"reachability", "refused", disconnect(reason.NotRecognized()), note, "b", "a member that it knows"},
 		{"clock", "ahead", func(f *Facts) { f.Members[1].Ahead = 5 * time.Second }, note, "c", "5s ahead of this machine's"},
 		{"clock", "behind", func(f *Facts) { f.Members[1].Ahead = -time.Hour }, problem, "c", "1h0m0s behind this machine's"},
 		{"clock", "not known", func(f *Facts) { f.Members[0].ClockKnown, f.Members[1].ClockKnown = false, false }, skipped, "", "no other machine"},

@@ -46,15 +46,15 @@ func TestProblemsOfTheStatusAreFindings(t *testing.T) {
 		"backup failed": {backup(withError(reason.BackupFailed())), problem, "input/output error"},
 		"writer lost":   {func(st *api.Status) { st.LostBackups = []api.LostBackup{{Name: "usb", Writer: "nas"}} }, problem, "usb"},
 		"corruption":    {func(st *api.Status) { st.Scrub.Problems = 2 }, problem, "verify"},
-		"no quorum":     {withoutQuorum(reason.NoResponse("")), problem, `"nas"`},
+		"no quorum":     {withoutQuorum(reason.Saying("nothing answers at its address")), problem, `"nas"`},
 		"too old":       {withoutQuorum(reason.New(reason.OlderVersion.Code())), problem, `upgrade Lockstep on "nas"`},
 		"too new":       {withoutQuorum(reason.New(reason.NewerVersion.Code())), problem, "upgrade Lockstep on this machine"},
 		"removed":       {func(st *api.Status) { st.Cluster = api.ClusterStatus{Removed: true} }, problem, "lockstep machine join"},
 		"relay":         {func(st *api.Status) { st.Node.Relay = &api.RelayStatus{Cause: reason.RelayWrongSecret("")} }, problem, "relay token"},
-		"site":          {func(st *api.Status) { st.Node.Public = &api.PublicStatus{Problem: reason.WebDAVNotEncrypted("")} }, problem, "public on"},
+		"site":          {func(st *api.Status) { st.Node.Public = &api.PublicStatus{Problem: reason.WebDAVCannotListen(nil)} }, problem, "public on"},
 		"halted": {func(st *api.Status) {
 			st.Folders[0].State = api.StateHalted
-			st.Folders[0].Cause = reason.RootMissing("/docs")
+			st.Folders[0].Cause = reason.RootUnusable("/docs is missing")
 		}, problem, "/docs"},
 		"paused": {func(st *api.Status) {
 			st.Folders[0].State = api.StatePaused
@@ -92,7 +92,7 @@ func toBeRead(found []api.Finding) []api.Finding {
 func TestStoppedServerIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	f := healthyFacts()
-	f.Members[0].Connection = api.Connection{Route: api.RouteUnreachable, Cause: reason.New(reason.PortClosed.Code())}
+	f.Members[0].Connection = api.Connection{Route: api.RouteUnreachable, Cause: reason.Saying("nothing is listening on its port")}
 	st := api.Status{Cluster: api.ClusterStatus{Nodes: []api.ClusterMember{{Name: "b", Role: "voter", Server: true}}}}
 	found := toBeRead(diagnose(Run(f), st))
 	if len(found) != 1 || found[0].Message != `the server "b" is out of reach` {

@@ -170,7 +170,7 @@ func TestOnlyErrorsOfThisMachineAreReported(t *testing.T) {
 		"notice":           {notice(reason.GitRefsSaved("docs", "src")), ""},
 		"conflict":         {folder(api.FolderStatus{ConflictsOpen: 1}), ""},
 		"halt elsewhere":   {folder(api.FolderStatus{Nodes: []api.FolderNode{{Name: "nas", Online: true, Halted: true}}}), ""},
-		"halt":             {folder(api.FolderStatus{State: api.StateHalted, Cause: reason.RootMissing("/docs")}), kindError},
+		"halt":             {folder(api.FolderStatus{State: api.StateHalted, Cause: reason.RootUnusable("/docs is missing")}), kindError},
 		"restored":         {folder(api.FolderStatus{State: api.StateHalted, Cause: reason.RootRestored("/docs")}), kindHeld},
 		"mass deletion":    {folder(api.FolderStatus{Held: []api.Held{{Deletes: 60}}}), kindHeld},
 	} {

@@ -227,7 +227,10 @@ func (p plan) estimate() api.FolderEstimate {
 	const forFiles = "about %s for the files"
 	switch {
 	case !out.FilesFit:
-		say(reason.FilesDoNotFit(out.Download, out.Room))
+		say(reason.Sayingf("the files do not fit: they need about %s, and this disk has room for %s",
+			bytesize.Format(out.Download), bytesize.Format(out.Room)).
+			WithHint("free some space, choose another disk, or sync only some paths").
+			WithActions(action.TerminalAdvice("select them with --only")))
 	case out.HistoryFits && p.current.all+p.older < minBytes:
 		return out
 	case out.Download == 0 && out.History == 0:
@@ -235,12 +238,19 @@ func (p plan) estimate() api.FolderEstimate {
 	case out.History == 0:
 		needs(forFiles, out.Download, out.Room)
 	case !out.HistoryFits && storedAtFirst:
-		say(reason.CopyFillsDisk(out.History, historyRoom))
+		say(reason.Sayingf("the files' history needs up to %s more, but beyond %s this machine stops storing the history of "+
+			"other machines' changes, and refuses uploads",
+			bytesize.Format(out.History), bytesize.Format(historyRoom)).
+			WithHint("free some space").
+			WithActions(reason.LowerReserve))
 	case !out.HistoryFits:
 		if out.Download > 0 {
 			needs(forFiles, out.Download, out.Room)
 		}
-		say(reason.CopyDoesNotFit(out.History))
+		say(reason.Sayingf("the files will sync, but their history needs up to %s more, which this machine cannot spare; a file "+
+			"that you overwrite can then be restored only if another machine or a backup has stored it",
+			bytesize.Format(out.History)).
+			WithHint("the folder's status will say whether one has"))
 	case out.Download == 0:
 		needs("up to %s more to store the files' history", out.History, historyRoom)
 	default:

@@ -48,21 +48,21 @@ func (s store) describe(progress peers.FolderErasure, number uint64, now time.Ti
 		state = "is offline, and has not confirmed that it is erased"
 		if known && progress.Until.After(now) {
 			h.Until = progress.Until
-			state = "is offline, and keeps it at least until " + minute(h.Until)
+			state = "is offline, and keeps it at least until " + render.Date(h.Until)
 		} else if !known && s.report.Delay > 0 {
 			state = "is offline, and keeps it for " + render.Duration(s.report.Delay) + " after it returns"
 		}
 	case known && progress.Held:
 		h.State = api.HolderHolding
 		h.Until = progress.Until
-		state = "keeps it until " + minute(h.Until)
+		state = "keeps it until " + render.Date(h.Until)
 		if h.Until.IsZero() {
 			state = "keeps it in a checkpoint that does not expire"
 		}
 	case !known && !s.self && s.report.Delay > 0:
 		h.State = api.HolderHolding
 		h.Until = now.Add(s.report.Delay).Round(0)
-		state = "may keep it until about " + minute(h.Until)
+		state = "may keep it until about " + render.Date(h.Until)
 	}
 	name := h.Name
 	if h.Backup {
@@ -71,5 +71,3 @@ func (s store) describe(progress peers.FolderErasure, number uint64, now time.Ti
 	h.Cause = reason.Saying(name + " " + state)
 	return h
 }
-
-func minute(t time.Time) string { return t.Local().Format("2006-01-02 15:04") }

@@ -250,8 +250,11 @@ func (r *Repairer) Notice() *reason.Reason {
 			notice = reason.GCBlocked(notice)
 		}
 		return notice
-	case r.recovered > 0:
-		return reason.ChunksRepaired(r.recovered)
+	case r.recovered == 1:
+		return reason.Note("corrupt packs were repaired: the affected chunk was recovered from a local file or another member")
+	case r.recovered > 1:
+		return reason.Note(fmt.Sprintf(
+			"corrupt packs were repaired: all %d affected chunks were recovered from local files and other members", r.recovered))
 	}
 	return nil
 }

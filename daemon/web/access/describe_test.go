@@ -16,7 +16,7 @@ func TestProblemsNameOnlyOwnFolders(t *testing.T) {
 		Cluster: api.ClusterStatus{HasQuorum: true},
 		Folders: []api.FolderStatus{
 			{Name: "taxes", State: api.StateHalted},
-			{Name: "docs", State: api.StateHalted, Cause: reason.RootMissing("/home/me/private"), Blocked: make([]api.BlockedPath, 1)},
+			{Name: "docs", State: api.StateHalted, Cause: reason.RootUnusable("/home/me/private is missing"), Blocked: make([]api.BlockedPath, 1)},
 		},
 		Alerts: []api.Alert{{ID: 1, Urgent: true, Cause: reason.Other("erased").InFolder("taxes")}},
 		Mounts: []api.Mount{{Unsaved: 1, UnsavedDir: "taxes"}},

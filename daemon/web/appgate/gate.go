@@ -23,6 +23,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
@@ -72,9 +73,12 @@ func (g *Gate) Notice() *reason.Reason {
 	var notice *reason.Reason
 	switch {
 	case g.opts.IsSuperseded():
-		notice = reason.AppsSuperseded()
+		notice = reason.Saying("people's apps are paused on this machine, because another was recovered from its backup").
+			WithHint("connect the apps to that machine, or join this one to it")
 	case g.isStalled.Load() && !g.isStarted.Load():
-		notice = reason.AppsAwaitStart()
+		notice = reason.Saying("people's apps are paused, because this machine has not caught up since it started").
+			WithHint("switch on or reconnect your other machines").
+			WithActions(action.Recover().If("if they are gone for good"))
 	default:
 		return nil
 	}

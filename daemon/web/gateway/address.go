@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -9,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
 )
@@ -31,22 +33,22 @@ func (e Endpoint) hasCertificate() bool { return e.CertFile != "" || e.KeyFile !
 // check returns why it would be unsafe to serve e on address, or nil.
 func (o Options) check(e Endpoint, address *net.TCPAddr) *reason.Reason {
 	if slices.Contains(o.UIPorts, strconv.Itoa(address.Port)) {
-		return reason.WebDAVSharesOrigin(e.Listen)
+		return sharesOrigin(e.Listen)
 	}
 	public, err := url.Parse(e.PublicURL)
 	if err != nil {
 		return reason.WebDAVCannotListen(err)
 	}
 	if o.isOriginOfUI(e, public) {
-		return reason.WebDAVSharesOrigin(e.PublicURL)
+		return sharesOrigin(e.PublicURL)
 	}
 	if public.Scheme == "http" && !isLoopback(public.Hostname()) {
-		return reason.WebDAVNotEncrypted(e.PublicURL)
+		return notEncrypted(e.PublicURL)
 	}
 	hasProxy := public.Scheme == "https" && e.Proxy.IsValid()
 	encrypted := e.hasCertificate() || hasProxy
 	if !encrypted && !address.IP.IsLoopback() {
-		return reason.WebDAVNotEncrypted(e.Listen)
+		return notEncrypted(e.Listen)
 	}
 	return nil
 }
@@ -98,4 +100,15 @@ func (e Endpoint) clientOf(r *http.Request) connlimit.Client {
 		return connlimit.ClientAt(peer)
 	}
 	return connlimit.ClientAt(forwarded.Unmap())
+}
+
+func sharesOrigin(address string) *reason.Reason {
+	return reason.SiteUnserved(fmt.Sprintf("links and WebDAV cannot be served at %s, which belongs to the web interface", address)).
+		WithActions(action.ServeLinks().If("to choose another port or host name"))
+}
+
+func notEncrypted(address string) *reason.Reason {
+	return reason.SiteUnserved("links and WebDAV cannot be served, because passwords and files would reach " + address + " without encryption").
+		WithHint("set up links again, with the IP address of your proxy if you have one").
+		WithActions(action.ServeLinks())
 }

@@ -4,10 +4,11 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
 )
 
@@ -18,31 +19,28 @@ func TestUnsafeSettingsAreRefused(t *testing.T) {
 	for _, tt := range []struct {
 		Endpoint
 		uiURL string
-		want  reason.Code
+		want  string
 	}{
 		{Endpoint{Listen: "127.0.0.1:7420"}, "", ""},
 		{Endpoint{Listen: "[::1]:7420", PublicURL: "http://localhost:8000/"}, "", ""},
 		{Endpoint{Listen: ":7420", CertFile: "c", KeyFile: "k"}, "", ""},
 		{Endpoint{Listen: ":7420", PublicURL: "https://a.example/", Proxy: proxy}, "https://a.example:8443/", ""},
-		{Endpoint{Listen: ":7420", PublicURL: "https://a.example/"}, "", reason.WebDAVNotEncrypted.Code()},
-		{Endpoint{Listen: ":7420", Proxy: proxy}, "", reason.WebDAVNotEncrypted.Code()},
-		{Endpoint{Listen: ":7420"}, "", reason.WebDAVNotEncrypted.Code()},
-		{Endpoint{Listen: "192.168.1.2:7420", PublicURL: "http://localhost:8000/"}, "", reason.WebDAVNotEncrypted.Code()},
-		{Endpoint{Listen: "127.0.0.1:7420", PublicURL: "http://a.example/"}, "", reason.WebDAVNotEncrypted.Code()},
-		{Endpoint{Listen: "127.0.0.1:7418"}, "", reason.WebDAVSharesOrigin.Code()},
-		{Endpoint{Listen: "127.0.0.1:7420", PublicURL: "http://localhost:7418/"}, "", reason.WebDAVSharesOrigin.Code()},
-		{Endpoint{Listen: "127.0.0.1:7420", PublicURL: "https://a.example/"}, "https://a.example/ui/", reason.WebDAVSharesOrigin.Code()},
+		{Endpoint{Listen: ":7420", PublicURL: "https://a.example/"}, "", "without encryption"},
+		{Endpoint{Listen: ":7420", Proxy: proxy}, "", "without encryption"},
+		{Endpoint{Listen: ":7420"}, "", "without encryption"},
+		{Endpoint{Listen: "192.168.1.2:7420", PublicURL: "http://localhost:8000/"}, "", "without encryption"},
+		{Endpoint{Listen: "127.0.0.1:7420", PublicURL: "http://a.example/"}, "", "without encryption"},
+		{Endpoint{Listen: "127.0.0.1:7418"}, "", "belongs to the web interface"},
+		{Endpoint{Listen: "127.0.0.1:7420", PublicURL: "http://localhost:7418/"}, "", "belongs to the web interface"},
+		{Endpoint{Listen: "127.0.0.1:7420", PublicURL: "https://a.example/"}, "https://a.example/ui/", "belongs to the web interface"},
 	} {
 		opts := Options{UIURL: tt.uiURL, UIPorts: []string{"7418"}}
 		address, err := net.ResolveTCPAddr("tcp", tt.Listen)
 		if err != nil {
 			t.Fatal(err)
 		}
-		var got reason.Code
-		if refusal := opts.check(tt.Endpoint, address); refusal != nil {
-			got = refusal.Code
-		}
-		if got != tt.want {
+		got := render.Message(opts.check(tt.Endpoint, address))
+		if (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
 			t.Errorf("%+v: got %q, want %q", tt.Endpoint, got, tt.want)
 		}
 	}

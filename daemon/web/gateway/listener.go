@@ -3,10 +3,12 @@ package gateway
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net"
 	"net/http"
 	"sync/atomic"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
 )
@@ -45,7 +47,8 @@ func (l *Listener) open() *reason.Reason {
 	if l.hasCertificate() {
 		l.certificate, err = openCertificate(l.CertFile, l.KeyFile, l.server.opts.Log)
 		if err != nil {
-			return reason.WebDAVBadCertificate(err)
+			return reason.SiteUnserved(fmt.Sprintf("links and WebDAV cannot be served, because the certificate cannot be used (%s)", err)).
+				WithActions(action.ServeWithCertificate().If("to name its files again"))
 		}
 		config = &tls.Config{
 			MinVersion: tls.VersionTLS12, NextProtos: []string{ProtocolHTTP},

@@ -25,7 +25,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
@@ -348,7 +347,7 @@ func TestSyncingGoesOnWithoutTheListener(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(m.root, "a"), nil, 0o644))
 	st := m.start("").status()
 	state := st.Node.Public
-	if text := render.WithCommands(state.Message, state.Actions); !state.Problem.Is(reason.WebDAVNotEncrypted) ||
+	if text := render.WithCommands(state.Message, state.Actions); !strings.Contains(render.Message(state.Problem), "without encryption") ||
 		!strings.Contains(text, "lockstep public on") {
 		t.Errorf("got %+v", state)
 	}

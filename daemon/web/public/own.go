@@ -191,7 +191,8 @@ func (s *Service) ownStatus() *api.PublicStatus {
 		status.Fingerprint = fingerprint(pair)
 		status.Expires = pair.Leaf.NotAfter
 		if status.Problem == nil && time.Now().After(status.Expires) {
-			status.Problem = reason.WebDAVCertificateExpired(l.CertFile, status.Expires)
+			status.Problem = reason.SiteUnserved("the certificate for links and WebDAV expired on " + render.Date(status.Expires)).
+				WithHint("put a renewed one into " + render.Quoted(l.CertFile))
 		}
 	}
 	if status.Problem != nil {

@@ -173,7 +173,7 @@ func (s *Service) On(ctx context.Context, r api.PublicOnRequest) (api.PublicStat
 func (s *Service) onLAN(st state) (_ state, err error) {
 	address := s.opts.lanAddress()
 	if !address.IsValid() {
-		return st, reason.Explain(reason.SiteWithoutLAN())
+		return st, reason.Explain(withoutLAN)
 	}
 	st.Mode = api.PublicLAN
 	st.SelfSigned, err = selfSigned(st.SelfSigned, address, time.Now())

@@ -3,9 +3,11 @@ package public
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/action"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
@@ -115,12 +117,17 @@ func (o Options) relayObstacle(site internet) *reason.Reason {
 	return relay.Problem()
 }
 
+var withoutLAN = reason.SiteUnserved("links and WebDAV cannot be served to the local network, because this machine has no address in one").
+	WithHint("connect it to your home network").
+	WithActions(action.ServeLinks().If("to serve them on the internet instead"))
+
 func (s *site) problem(now time.Time) *reason.Reason {
 	switch {
 	case s.unreadable != nil:
-		return reason.SiteUnreadable(s.unreadable)
+		return reason.SiteUnserved(fmt.Sprintf("public access is off, because its settings are damaged (%s)", s.unreadable)).
+			WithActions(action.ServeLinks().If("to set it up again"), action.StopServing().If("otherwise"))
 	case s.Mode == api.PublicLAN && s.url == "":
-		return reason.SiteWithoutLAN()
+		return withoutLAN
 	case s.Mode != api.PublicInternet:
 		return nil
 	}
@@ -129,7 +136,8 @@ func (s *site) problem(now time.Time) *reason.Reason {
 	switch {
 	case now.After(expiry):
 		problem.Code = reason.SiteExpired.Code()
-		problem.Cause = cmp.Or(problem.Cause, reason.SiteRenewing())
+		problem.Cause = cmp.Or(problem.Cause, reason.Saying("it is being renewed").
+			WithActions(action.ShowSite().If("to check again")))
 	case problem.Cause != nil:
 		problem.Code = reason.SiteNotRenewed.Code()
 	default:

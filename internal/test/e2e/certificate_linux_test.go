@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 )
 
@@ -115,7 +115,7 @@ func TestCertificateRenewalFailsAndRecovers(t *testing.T) {
 	m := newCertifiedMachine(t, 20*time.Second)
 	m.setName(certifiedName, servicesAddress)
 	must(t, harness.Until(m.ctx, "a failed renewal", func() error {
-		if site := m.site(); site.Problem == nil || site.Problem.Is(reason.SiteRenewing) {
+		if site := m.site(); site.Problem == nil || strings.Contains(render.Message(site.Problem), "it is being renewed") {
 			return errors.New(site.Message)
 		}
 		return nil

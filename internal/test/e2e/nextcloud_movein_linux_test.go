@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
 // A directory that the real client has synced is added. Lockstep must sync just what the client did.
@@ -45,7 +45,7 @@ func TestNextcloudClientLeavesDirectory(t *testing.T) {
 		t.Fatalf("the client uploaded nothing: %v", err)
 	}
 	preview := decode[api.FolderAddResult](t, h.run(h.server, "folder add --name moved --dry-run --json "+d.dir))
-	if len(preview.Warnings) != 1 || !preview.Warnings[0].Cause.Is(reason.OtherProgramSyncs) {
+	if len(preview.Warnings) != 1 || !strings.Contains(render.Message(preview.Warnings[0].Cause), "seems to be syncing") {
 		t.Errorf("warnings while the client runs: %+v", preview.Warnings)
 	}
 	release()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 )
 
@@ -266,19 +267,19 @@ func TestReachAfterInterruptions(t *testing.T) {
 
 	// Both machines have the same private address, so the laptop also reaches itself.
 	must(t, w.nas.Stop(w.ctx))
-	waitCause := func(want reason.Code) {
-		eventually(t, w.ctx, string(want), func() bool {
+	waitCause := func(want string) {
+		eventually(t, w.ctx, want, func() bool {
 			for _, m := range w.status(w.laptop).Cluster.Nodes {
 				if m.Name == w.nas.Name {
-					return m.Connection.Cause.Is(want)
+					return strings.Contains(render.Message(m.Connection.Cause), want)
 				}
 			}
 			return false
 		})
 	}
-	waitCause(reason.NotAtRelay.Code())
+	waitCause("neither directly nor through the relay")
 	w.relay.stop()
-	waitCause(reason.OwnAddress.Code())
+	waitCause("its address is this machine's own")
 }
 
 func TestReachWarnsOfLinksThatAreCutOff(t *testing.T) {

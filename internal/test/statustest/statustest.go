@@ -25,7 +25,7 @@ func Cases() []Case {
 	return []Case{
 		newCase("calm", 0, "in sync", func(*api.Status) {}),
 		newCase("notices", 0, "in sync", func(st *api.Status) {
-			st.NoticeReasons = []*reason.Reason{reason.ChunksRepaired(2)}
+			st.NoticeReasons = []*reason.Reason{reason.Note("corrupt packs were repaired")}
 			st.Alerts = []api.Alert{{ID: 1, Cause: reason.Other("look at this")}}
 		}),
 		newCase("receiving", 0, "syncing", func(st *api.Status) { st.Folders[1].PendingFiles = 1 }),

@@ -128,8 +128,10 @@ func (q *Queue) Affecting(p id.Path, synced reconcile.Synced, obstacle Obstacle)
 	return Pending{}, false
 }
 
+// InTransaction is why a path waits for the end of a transaction.
+var InTransaction = reason.Saying("it is part of an open transaction")
+
 var (
-	inTransaction  = reason.InTransaction()
 	awaitingPull   = reason.AwaitingPull()
 	awaitingCommit = reason.Saying("a change to it is waiting to be committed")
 	sendOnly       = reason.Saying("the incoming change is not applied because this machine is send-only")
@@ -155,7 +157,7 @@ func (q *Queue) explain(it *item, obstacle Obstacle) Pending {
 		p.Reason = cmp.Or(q.heldRepositories[root.stage.scope], awaitingCommit)
 	case root.wait.Reason == reconcile.Reserved:
 		p.Class = Undecided
-		p.Reason = inTransaction
+		p.Reason = InTransaction
 	case root.cause != nil:
 		p.Class = failureClasses[root.failure]
 		if p.Class == InProgress {
