@@ -120,7 +120,7 @@ func (r *Reason) Is(kinds ...Kind) bool {
 }
 
 // String returns the code and the data for a developer, such as
-// `root_missing {"path":"/docs"}`. r may be nil.
+// `root_denied {"path":"/docs"}`. r may be nil.
 func (r *Reason) String() string {
 	if r == nil {
 		return ""
