@@ -4967,6 +4967,13 @@ components:
     Reason:
       additionalProperties: false
       properties:
+        actions:
+          items:
+            $ref: "#/components/schemas/Action"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
         bytes:
           format: int64
           type: integer
@@ -4987,6 +4994,9 @@ components:
           type: string
           x-omitempty: true
         folder:
+          type: string
+          x-omitempty: true
+        hint:
           type: string
           x-omitempty: true
         nodes:
