@@ -104,7 +104,7 @@ func doctorText(rep api.DoctorReport, all, colour bool) string {
 		if f.Subject != "" {
 			label += " " + output.Printable(f.Subject)
 		}
-		output.Wrap(&sb, paintLevel(f.Level, colour)+"  ", 9, label+": "+output.OneLine(f.Message))
+		output.Wrap(&sb, paintLevel(f, colour)+"  ", 9, label+": "+output.OneLine(f.Message))
 		advise := func(text string) { output.Wrap(&sb, strings.Repeat(" ", 9)+"-> ", 12, output.OneLine(text)) }
 		if f.Fix != "" {
 			advise(f.Fix)
@@ -120,8 +120,13 @@ func doctorText(rep api.DoctorReport, all, colour bool) string {
 	return sb.String()
 }
 
-func paintLevel(l api.Level, colour bool) string {
+func paintLevel(f api.Finding, colour bool) string {
+	l := f.Level
 	word := fmt.Sprintf("%-7s", string(l))
+	if f.Waiting {
+		l = api.LevelNote
+		word = "waiting"
+	}
 	if !colour {
 		return word
 	}

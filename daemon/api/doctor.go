@@ -34,6 +34,8 @@ const CheckProxy = "proxy"
 type Finding struct {
 	Check string `json:"check"`
 	Level Level  `json:"level"`
+	// Waiting marks a problem that can end by itself. It is shown as "waiting", as in the status.
+	Waiting bool `json:"waiting,omitempty"`
 	// Subject names the folder or node concerned, if any.
 	Subject string `json:"subject,omitempty"`
 	Message string `json:"message"`

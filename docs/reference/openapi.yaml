@@ -1763,6 +1763,9 @@ components:
         subject:
           type: string
           x-omitempty: true
+        waiting:
+          type: boolean
+          x-omitempty: true
       type: object
     Folder:
       additionalProperties: false

@@ -139,4 +139,6 @@ var (
 	ShowBackups  = declareView("status", "Backup", "backup ls", nil).onPage("backup")
 	AddBackup    = declare("remote/add", "Add a backup", "backup add {name} {url=LOCATION}", nil)
 	RemoveBackup = declare("remote/rm", "Remove the backup…", "backup rm {name}", nil)
+	// AddBackupAgain is for one that is listed already, and whose row on the page has its settings.
+	AddBackupAgain = declare("remote/add", "Go to Backup", "backup add {name} {url=LOCATION}", nil).onPage("backup")
 )

@@ -32,6 +32,8 @@ var (
 	PeerNeverSynced = define2("peer_never_synced", nodes, count, Message{
 		Text:     "{count} special files or mount points on {nodes} are never synced",
 		Singular: "1 special file or mount point on {nodes} is never synced",
+		Advice:   "everything else keeps syncing; on {nodes}, move what is never synced out of the folder, or ignore it",
+		Actions:  seeStatusThere,
 	})
 	PausedOnNodes = define1("paused_on_nodes", nodes, Message{Text: "syncing is paused on {nodes}"})
 )

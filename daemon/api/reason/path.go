@@ -75,6 +75,7 @@ var (
 		Advice: "move them out of the folder; history does not have them, so deleting them cannot be undone",
 	})
 	NameCollision     = define1("name_collision", path, Message{Text: "this filesystem cannot distinguish its name from {path}"})
+	Rejected          = define1("rejected", text("why"), Message{Text: "the cluster rejected the change: {why}"})
 	IgnoreFileBlocked = define2("ignore_file_blocked", path, cause, Message{
 		Text: "it is no longer tracked, but the ignore file {path} that covers it is blocked: {cause}",
 	})

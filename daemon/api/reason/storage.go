@@ -198,7 +198,7 @@ var (
 	BackupDenied = define("remote_denied", Message{
 		Text:    "access to the backup was denied",
 		Advice:  "add the backup again with the right access key",
-		Actions: do(action.AddBackup(), action.TerminalAdvice("first set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")),
+		Actions: do(action.AddBackupAgain(), action.TerminalAdvice("first set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")),
 	})
 	BackupWrongKey = define("remote_wrong_key", Message{
 		Text:   "the recovery key does not match the backup",
@@ -206,7 +206,7 @@ var (
 	})
 	BackupGone = define("remote_gone", Message{
 		Text:    "the backup holds no Lockstep data",
-		Actions: do(action.AddBackup().If("to upload everything again")),
+		Actions: do(action.AddBackupAgain().If("to upload everything again")),
 	})
 	BackupCorrupt = define("remote_corrupt", Message{
 		Text:    "data in the backup is corrupt or missing",
@@ -231,7 +231,7 @@ var (
 	})
 	BackupTakenOver = define("remote_taken_over", Message{
 		Text:    "another machine has taken over the backup",
-		Actions: do(action.RemoveBackup().At("on the machine that had it"), action.AddBackup().If("to take it back instead")),
+		Actions: do(action.RemoveBackup().At("on the machine that had it"), action.AddBackupAgain().If("to take it back instead")),
 	})
 	BackupInUse = define("remote_in_use", Message{
 		Text:    "the location is already in use",

@@ -2,6 +2,7 @@ package summary
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -135,7 +136,16 @@ func (c *collector) isAllPaused() bool {
 }
 
 func (c *collector) addNotices() {
-	for _, r := range c.st.NoticeReasons {
+	needsServer := func(r *reason.Reason) bool { return r.Is(reason.OwnFolderNeedsServer) }
+	notices := c.st.NoticeReasons
+	if others := slices.DeleteFunc(slices.Clone(notices), needsServer); len(notices)-len(others) > 1 {
+		p := c.problem(notices[slices.IndexFunc(notices, needsServer)]) // One server helps them all.
+		p.Message = fmt.Sprintf("the own folders of %d people need a server to store them", len(notices)-len(others))
+		p.Subject.Folder = ""
+		c.add(p)
+		notices = others
+	}
+	for _, r := range notices {
 		p := c.problem(r)
 		for cause := r.Cause; cause != nil; cause = cause.Cause {
 			// A notice that only reports a consequence of lost data is as serious as the loss.
@@ -183,14 +193,17 @@ func (c *collector) addBackups() {
 	}
 }
 
-// findLargeFiles leads to the current files of the largest folder that backups cover, if this machine has one.
+// findLargeFiles leads to the current and the deleted files of the largest folder that backups cover, if this machine has one.
 func (c *collector) findLargeFiles() []action.Action {
 	own := slices.DeleteFunc(slices.Clone(c.st.Folders), func(f api.FolderStatus) bool { return f.Share != nil })
 	if len(own) == 0 {
 		return nil
 	}
 	largest := slices.MaxFunc(own, func(a, b api.FolderStatus) int { return cmp.Compare(a.Bytes, b.Bytes) })
-	return []action.Action{action.ShowSizes(largest.Name).If("to find what is large")}
+	return []action.Action{
+		action.ShowSizes(largest.Name).If("to find what is large"),
+		action.ShowDeleted(largest.Name).Called("Choose what to purge").If("once it is deleted"),
+	}
 }
 
 func (c *collector) alert(a api.Alert) api.Problem {

@@ -71,6 +71,11 @@ func (c *collector) removal() api.Problem {
 func (c *collector) noQuorum() api.Problem {
 	cluster := c.st.Cluster
 	p := c.failure(reason.NoQuorum())
+	refuser := slices.IndexFunc(cluster.Nodes, turnsUsAway)
+	if refuser >= 0 { // Waiting may never help, so the user has to decide.
+		p.Severity = reason.SeverityError
+		p.Reason = p.Reason.DueTo(cluster.Nodes[refuser].Connection.Cause)
+	}
 	awaited := titled(c.st, QuorumAdvice(cluster))
 	if awaited == nil { // Enough machines are on, and still they cannot agree.
 		p.Severity = reason.SeverityError
@@ -86,8 +91,12 @@ func (c *collector) noQuorum() api.Problem {
 		p.Message = render.Message(absent)
 		p.Hint += "; " + render.Hint(absent)
 		p.Actions = append(render.Actions(absent), joinAgain)
-	} else if slices.ContainsFunc(cluster.Nodes, turnsUsAway) {
+	} else if refuser >= 0 {
 		p.Actions = []action.Action{joinAgain}
+	}
+	if refuser >= 0 {
+		name := api.MachineTitles(cluster.Nodes).Of(cluster.Nodes[refuser].Name)
+		p.Hint = fmt.Sprintf("%s: %s; %s", render.Nodes([]string{name}), render.Message(p.Reason.Cause), p.Hint)
 	}
 	// In a browser, that page has the ways out for someone who knows that the machine is lost.
 	p.Actions = append(p.Actions, action.ShowMachines().Called("Show machines").If("for details"))

@@ -99,7 +99,7 @@ func TestFullBackupLeadsToLargeFilesAndALargerPlace(t *testing.T) {
 		Backups: []api.Backup{{Name: "usb", Cause: reason.BackupFull("nas", time.Time{})}},
 	}
 	got := summary.AllProblems(st, time.Now())[0].Actions
-	if len(got) < 2 || got[0].Command != "lockstep ls films -R" || got[1].Op != api.OpBackupAdd.Name {
+	if len(got) < 3 || got[0].Command != "lockstep ls films -R" || !strings.Contains(got[1].Label, "purge") || got[2].Op != api.OpBackupAdd.Name {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -95,10 +95,10 @@ func (p People) plan(ctx context.Context, op string, r api.PersonAddRequest) (cm
 	if err != nil {
 		return cmd, err
 	}
-	if _, exists := personCalled(shares, cmd.Name); exists {
+	if existing, exists := personCalled(shares, cmd.Name); exists {
 		return cmd, api.Failf("%s: there is already a person called %s", op, r.Name).
 			WithHint("choose another name").
-			WithActions(action.AddDeviceFor("", cmd.Name).If("to give them a code for a new device"))
+			WithActions(action.AddDeviceFor("", shown(existing)).If("to give them a code for a new device"))
 	}
 	isServer := func(member command.NodeRecord) bool { return member.Server }
 	if !slices.ContainsFunc(p.opts.Members.Records(), isServer) {
@@ -265,7 +265,7 @@ func (p People) welcome(ctx context.Context, person meta.Share, device string) (
 	failure, hasReason := errors.AsType[*reason.Error](err)
 	switch {
 	case hasReason && failure.Reason.Is(reason.NoTrustedSite):
-		notes.Warn(reason.PersonHasNoCode(person.Name, device))
+		notes.Warn(reason.PersonHasNoCode(shown(person), device))
 	case err != nil:
 		return added, fmt.Errorf("%s was added, but got no code for a device: %w", shown(person), err)
 	default:

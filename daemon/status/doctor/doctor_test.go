@@ -147,7 +147,7 @@ func TestFindings(t *testing.T) {
 		{"previews", "laptop", func(f *Facts) {
 			f.Node.Public = nil
 			f.Decoders.FFmpeg = thumbnail.ErrNotInstalled
-		}, api.LevelOK, "ffmpeg", "videos have no picture"},
+		}, note, "ffmpeg", "videos have no picture"},
 		{"inotify", "not Linux", func(f *Facts) { f.OS = "darwin" }, skipped, "", "not applicable on darwin"},
 		{"inotify", "not reported", func(f *Facts) { f.Limits.Inotify = nil }, skipped, "", "not report"},
 		{"inotify", "too few watches", func(f *Facts) { f.Folders[0].Dirs = 700_000 }, problem, "",

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/sandbox"
@@ -14,17 +13,9 @@ const (
 	withoutFFmpeg = "videos have no picture"
 )
 
-// checkPreviews never finds a problem, because syncing needs no previews. Its findings are notes only on a machine that
-// shows photos to others.
+// checkPreviews never finds a problem, because syncing needs no previews.
 func checkPreviews(f Facts) []api.Finding {
-	found := missingDecoders(f.Decoders)
-	servesOthers := f.Node.Public != nil || slices.Contains(f.Node.Servers, f.Node.Name)
-	if !servesOthers {
-		for i := range found {
-			found[i].Level = api.LevelOK
-		}
-	}
-	return orDefault(found, ok("vips and ffmpeg make previews of photos and videos, in a sandbox"))
+	return orDefault(missingDecoders(f.Decoders), ok("vips and ffmpeg make previews of photos and videos, in a sandbox"))
 }
 
 func missingDecoders(d thumbnail.Decoders) (found []api.Finding) {

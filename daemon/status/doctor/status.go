@@ -79,6 +79,7 @@ func levelOf(s reason.Severity) api.Level {
 func findingOf(p api.Problem) api.Finding {
 	found := about(cmp.Or(p.Subject.Backup, p.Subject.Folder, p.Subject.Machine), note("%s", p.Message))
 	found.Level = levelOf(p.Severity)
+	found.Waiting = p.Severity == reason.SeverityWaiting
 	detail := backupError(p)
 	if !strings.Contains(found.Message, detail) {
 		found.Message += ": " + detail
@@ -88,7 +89,7 @@ func findingOf(p api.Problem) api.Finding {
 		return a.Op == api.OpDoctor.Name && leadsHere
 	})
 	if found.Level == api.LevelProblem && p.Hint == "" && len(actions) == 0 {
-		actions = append(actions, action.ShowStatus().If("to follow it"))
+		return found.WithFix("put that right, and check again") // The status leads here, so do not lead back to it.
 	}
 	return found.WithFix(p.Hint, actions...)
 }
@@ -97,6 +98,9 @@ func findingOf(p api.Problem) api.Finding {
 // that makes the backup has them.
 func backupError(p api.Problem) string {
 	if p.Subject.Backup == "" || p.Reason.Cause == nil {
+		return ""
+	}
+	if p.Reason.Is(reason.BackupFull, reason.BackupTakenOver) { // The error only repeats the message.
 		return ""
 	}
 	return p.Reason.Cause.Detail

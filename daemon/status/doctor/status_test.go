@@ -95,7 +95,7 @@ func TestStoppedServerIsReportedOnce(t *testing.T) {
 	f.Members[0].Connection = api.Connection{Route: api.RouteUnreachable, Cause: reason.Saying("nothing is listening on its port")}
 	st := api.Status{Cluster: api.ClusterStatus{Nodes: []api.ClusterMember{{Name: "b", Role: "voter", Server: true}}}}
 	found := toBeRead(diagnose(Run(f), st))
-	if len(found) != 1 || found[0].Message != `the server "b" is out of reach` {
+	if len(found) != 1 || found[0].Message != `the server "b" is out of reach` || !found[0].Waiting {
 		t.Fatalf("got %+v", found)
 	}
 	before, _, hasFirewall := strings.Cut(found[0].Fix, "firewall")
@@ -112,5 +112,34 @@ func TestOtherVersionIsReportedOnce(t *testing.T) {
 		if found := toBeRead(diagnose(api.DoctorReport{}, st)); len(found) != 1 || !strings.Contains(found[0].Message, want) {
 			t.Errorf("got %+v, want %q", found, want)
 		}
+	}
+}
+
+func TestBackupErrorIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	for _, cause := range []*reason.Reason{reason.BackupFull("nas", time.Time{}), reason.BackupTakenOver()} {
+		cause.Detail = "upload a pack"
+		st := api.Status{Cluster: api.ClusterStatus{HasQuorum: true}, Backups: []api.Backup{{Name: "usb", Writer: "nas", Cause: cause}}}
+		if got := diagnose(api.DoctorReport{}, st)[0]; strings.Contains(got.Message, cause.Detail) {
+			t.Errorf("got %q", got.Message)
+		}
+	}
+}
+
+func TestSpecialFileElsewhereLeadsToItsMachine(t *testing.T) {
+	t.Parallel()
+	docs := api.FolderStatus{Name: "docs", Nodes: []api.FolderNode{{Name: "nas", Online: true, NeverSynced: 1}}}
+	got := diagnose(api.DoctorReport{}, api.Status{Cluster: api.ClusterStatus{HasQuorum: true}, Folders: []api.FolderStatus{docs}})[0]
+	if !strings.Contains(adviceOf(got), "`lockstep status` on \"nas\"") {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestMissingServerIsReportedOnce(t *testing.T) {
+	t.Parallel()
+	st := api.Status{Cluster: api.ClusterStatus{HasQuorum: true}}
+	st.NoticeReasons = []*reason.Reason{reason.OwnFolderNeedsServer("kim"), reason.OwnFolderNeedsServer("sam")}
+	if found := diagnose(api.DoctorReport{}, st); len(found) != 1 || !strings.Contains(found[0].Message, "2 people") {
+		t.Errorf("got %+v", found)
 	}
 }

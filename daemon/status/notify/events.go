@@ -3,6 +3,7 @@ package notify
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -105,11 +106,11 @@ func newAlerts(all api.Problems, reported []uint64) (events []event, next []uint
 func isAlert(p api.Problem) bool { return p.AlertID != 0 }
 
 // isCondition reports whether p is a lasting problem that this machine notifies of. Other machines report their own.
-// What only waits is left out, because it is routine on a laptop. So is a missing quorum, whatever its severity: after a
-// change of network, the other machines seem to be on for a while. unsentFinder tells of the saves that it holds up.
+// What only waits is left out, because it is routine on a laptop. So is a missing quorum, unless a machine turns this one
+// away: after a change of network, the others seem to be on for a while. unsentFinder tells of the saves that it holds up.
 func isCondition(p api.Problem) bool {
 	matters := p.Severity.AtLeast(reason.SeverityError) || p.Reason.Topic() != ""
-	isRoutine := p.Code == reason.NoQuorum.Code()
+	isRoutine := p.Code == reason.NoQuorum.Code() && !p.Reason.Is(reason.NotRecognized, reason.WrongNode)
 	return matters && !isRoutine && p.Subject.Machine == "" && !isAlert(p)
 }
 
@@ -157,6 +158,19 @@ type tracker struct {
 type conditionKey struct {
 	folder, backup string
 	code           reason.Code
+	words          string // tells apart the conditions that have no code of their own
+}
+
+// particulars matches quoted names, paths and numbers. They differ between files and between retries, so a key with them
+// would report one condition many times, or never last long enough to be reported.
+var particulars = regexp.MustCompile(`"[^"]*"|\S*[\d./\\]\S*`)
+
+func keyOf(e event) conditionKey {
+	key := conditionKey{folder: e.Folder, backup: e.backup, code: e.Cause.Code}
+	if key.code == reason.Other.Code() {
+		key.words = particulars.ReplaceAllString(e.Cause.Detail, "")
+	}
+	return key
 }
 
 type conditionState struct {
@@ -169,7 +183,7 @@ func (t *tracker) update(st api.Status, now time.Time) map[kind][]event {
 	due := make(map[kind][]event)
 	active := make(map[conditionKey]conditionState)
 	for _, e := range conditions(st) {
-		key := conditionKey{e.Folder, e.backup, e.Cause.Code}
+		key := keyOf(e)
 		state, ok := t.active[key]
 		if !ok {
 			state.since = now

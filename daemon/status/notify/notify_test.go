@@ -190,3 +190,40 @@ func TestOnlyErrorsOfThisMachineAreReported(t *testing.T) {
 		}
 	}
 }
+
+// dueAfterDelay returns the errors that tr reports once st has lasted long enough.
+func dueAfterDelay(tr *tracker, st api.Status) []event {
+	now := time.Now()
+	st.SetProblems(summary.AllProblems(st, now))
+	tr.update(st, now)
+	return tr.update(st, now.Add(errorDelay))[kindError]
+}
+
+func TestBeingTurnedAwayIsReported(t *testing.T) {
+	for cause, want := range map[reason.Code]int{reason.NotRecognized.Code(): 1, reason.WrongNode.Code(): 1, reason.Other.Code(): 0} {
+		nas := api.ClusterMember{Name: "nas", Role: "voter", Connection: &api.Connection{Cause: reason.New(cause)}}
+		st := api.Status{Cluster: api.ClusterStatus{Nodes: []api.ClusterMember{nas}}}
+		if got := dueAfterDelay(&tracker{}, st); len(got) != want {
+			t.Errorf("%s: got %+v, want %d events", cause, got, want)
+		}
+	}
+}
+
+func TestErrorsWithoutACodeDoNotHideEachOther(t *testing.T) {
+	var tr tracker
+	docs := api.FolderStatus{Name: "docs"}
+	for _, step := range []struct {
+		cause *reason.Reason
+		want  int
+	}{
+		{reason.Saying(`cannot store the name "a"`), 1},
+		{reason.Saying(`cannot store the name "b"`), 0},
+		{reason.Saying("cannot store symlinks"), 1},
+		{reason.Rejected("it is too large"), 1},
+	} {
+		docs.Blocked = append(docs.Blocked, api.BlockedPath{Cause: step.cause})
+		if got := dueAfterDelay(&tr, api.Status{Cluster: awayFromHome, Folders: []api.FolderStatus{docs}}); len(got) != step.want {
+			t.Errorf("%s: got %+v, want %d events", step.cause, got, step.want)
+		}
+	}
+}

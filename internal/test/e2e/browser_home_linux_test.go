@@ -57,6 +57,8 @@ func TestBrowserHomeExplainsTooFewCopies(t *testing.T) {
 	u.audit("home-too-few-copies")
 	u.click("Add a backup")
 	u.until("the Backup page", `() => location.hash === "#/backup"`)
+	u.click("Cancel") // The dialog has opened, too.
+	u.seeNoDialog()
 
 	t.Log("a backup ends the warning")
 	lockstep(t, u.ctx, u.desktop, 0, "backup", "add", "disk", t.TempDir(), "--stays-attached")

@@ -429,7 +429,7 @@ func (o *Outbox) Rejection() *reason.Reason {
 	if o.refusals < 5 {
 		return nil
 	}
-	return reason.Sayingf("the cluster rejected the change: %s", o.refusal)
+	return reason.Rejected(o.refusal)
 }
 
 // Queued reports how much of an entry has a queued change.

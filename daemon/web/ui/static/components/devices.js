@@ -174,8 +174,9 @@ export function PairDialog(props) {
     return { site, folders, people: people ?? [] };
   });
   const people = plan.data?.people ?? [];
+  const titled = people.find(({ label }) => label && label === chosenOwner); // Advice names people as they are written.
   // Never preselect a person: whoever scans the code gets that person's private folder.
-  const owner = chosenOwner ?? (people.length > 0 ? "" : NEW_PERSON);
+  const owner = titled?.name ?? chosenOwner ?? (people.length > 0 ? "" : NEW_PERSON);
   async function create() {
     if (owner === NEW_PERSON) {
       props.addPerson?.();

@@ -9,7 +9,7 @@ import { folderURL, route } from "../lib/router.js";
 import { folderNamed } from "../lib/session.js";
 import { live, machineTitle, statusOf } from "../lib/status.js";
 import { html } from "../lib/view.js";
-import { ReconnectDialog, RemoveDialog as RemoveBackupDialog } from "../pages/backup.js";
+import { ReconnectDialog, RemoveDialog as RemoveBackupDialog, startAdding } from "../pages/backup.js";
 import { MachineDialog, RemoveDialog as RemoveMachineDialog } from "../pages/machines.js";
 import { RemoveDialog as RemoveFolderDialog, SettingsDialog } from "../pages/settings.js";
 import { LeaveDialog } from "../pages/setup.js";
@@ -102,6 +102,13 @@ function rejoin({ name, take_over, resume }, { cluster }) {
 /** @param {string} name @param {Status} status */
 const isLostBackup = (name, status) => status.lost_remotes?.some((backup) => backup.name === name);
 
+/** @param {Args} args @param {Status} status @param {() => void} [next] */
+function addBackup({ name }, status, next) {
+  if (isLostBackup(name, status)) return dialog(ReconnectDialog, { status, name, next });
+  if (route.value.address === "#/backup") return undefined; // The page has that button.
+  return () => startAdding(status);
+}
+
 /**
  * places says where the browser does each operation. TestEveryActionHasAPlace reads the keys.
  * @type {Partial<Record<string, (args: Args, status: Status, next?: () => void) => Place>>}
@@ -170,8 +177,7 @@ const places = {
   "public/on": ({ lan }) => dialog(PublicDialog, { atHome: lan }),
   "public/off": () => "#/machines",
 
-  "remote/add": ({ name }, status, next) =>
-    isLostBackup(name, status) ? dialog(ReconnectDialog, { status, name, next }) : "#/backup",
+  "remote/add": addBackup,
   "remote/rm": ({ name }, status, next) =>
     isLostBackup(name, status) ? dialog(RemoveBackupDialog, { name, next }) : "#/backup",
 };

@@ -197,6 +197,16 @@ function unusedName(kind, taken) {
 }
 
 /**
+ * startAdding opens AddDialog from another page. It goes to this page first, because only this one shows the new key.
+ * @param {Api.StatusResponse} status
+ */
+export function startAdding(status) {
+  // A dialog that opened before the address has changed would be closed by the change.
+  addEventListener("hashchange", () => openDialog(AddDialog, { status }), { once: true });
+  location.hash = "#/backup";
+}
+
+/**
  * AddDialog adds a backup, or changes the location or credentials of an existing one.
  * @param {{status: Api.StatusResponse, existing?: Api.Backup}} props
  */

@@ -36,12 +36,12 @@ export function Diagnostics({ status }) {
 }
 
 /** @param {Api.Finding} finding */
-function findingRow({ check, subject, level, message, fix, actions }) {
+function findingRow({ check, subject, level, waiting, message, fix, actions }) {
+  const badge = waiting ? { tone: "neutral", label: "Waiting" } : levels[level];
   return html`<li>
     <div class="grow">
       <div class="inline">
-        <span class="title">${capitalize(check)}${subject && `: ${titleOf(subject)}`}</span
-        ><${Badge} ...${levels[level]} />
+        <span class="title">${capitalize(check)}${subject && `: ${titleOf(subject)}`}</span><${Badge} ...${badge} />
       </div>
       <p class="muted"><${Sentence} text=${message} /><${Sentence} text=${fix} /></p>
       <${Actions} actions=${actions} />
