@@ -146,6 +146,9 @@ func runBackupAdd(ctx context.Context, a *app, r api.BackupAddRequest, keyFile s
 	if err != nil {
 		return err
 	}
+	if !spelling.Resembles(r.Name, res.Name) {
+		a.out.Paragraph(fmt.Sprintf("%q is listed as %s; commands take either name", r.Name, res.Name))
+	}
 	if res.Versioned {
 		a.out.Paragraph("this bucket keeps deleted objects, so retention and purge free nothing unless " +
 			"a lifecycle rule expires noncurrent versions")
@@ -242,7 +245,7 @@ func runBackupLs(ctx context.Context, a *app) error {
 	var sb strings.Builder
 	if len(st.Backups) == 0 {
 		sb.WriteString("no backups: add one with `lockstep backup add NAME LOCATION`\n")
-	} else if err := writeBackups(&sb, st.Backups, api.MachineTitles(st.Cluster.Nodes)); err != nil {
+	} else if err := writeBackups(&sb, st.Backups, st.Cluster.Titles); err != nil {
 		return err
 	}
 	writeProblems(&sb, summary.ProblemsOf(st, a.env.now()).Where(func(p api.Problem) bool { return p.Subject.Backup != "" }))

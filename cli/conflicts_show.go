@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/client/merge"
 	"github.com/lockstep-sync/lockstep/internal/shell"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/internal/textdiff"
 )
 
@@ -164,9 +165,9 @@ func (s *conflictText) load(ctx context.Context, svc api.Service, d api.Conflict
 }
 
 // label returns the side's name for a diff header.
-func (s *conflictText) label() string {
+func (s *conflictText) label(machines spelling.Titles) string {
 	revision := api.FormatRevision(s.side.Revision)
-	return fmt.Sprintf("%s\t%s revision %s by %s", s.name, output.Printable(s.side.Path), revision, s.side.Node)
+	return fmt.Sprintf("%s\t%s revision %s by %s", s.name, output.Printable(s.side.Path), revision, machines.Of(s.side.Node))
 }
 
 // conflictDiffs compares the base with each side, and the two sides with each other.
@@ -194,7 +195,7 @@ func conflictDiffs(ctx context.Context, svc api.Service, d api.ConflictDetail, s
 			}
 		}
 		if c.Note == "" {
-			c.Text = textdiff.Unified(x.label(), y.label(), x.text, y.text)
+			c.Text = textdiff.Unified(x.label(d.Titles), y.label(d.Titles), x.text, y.text)
 		}
 		out = append(out, c)
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
-	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
@@ -74,7 +73,7 @@ func newJoiner(a *app, home string, running bool) *joiner {
 // join applies a token to the node and tells the user what it did.
 func (j *joiner) join(ctx context.Context, r api.JoinRequest) (res api.JoinResult, err error) {
 	if r.Name != "" {
-		if err := id.CheckName(spelling.MachineName(r.Name)); err != nil {
+		if err := spelling.CheckPlain(spelling.MachineName(r.Name)); err != nil {
 			return res, badUsage("join: %v", err)
 		}
 	}

@@ -16,7 +16,10 @@ func membersOf(ctx context.Context, svc api.Service) []api.ClusterMember {
 	return members
 }
 
-// machineTitlesOf returns the titles of the members. Commands accept a title in place of a name.
+// machineTitlesOf returns the titles of present and former members. Commands accept a title in place of a name.
 func machineTitlesOf(ctx context.Context, svc api.Service) spelling.Titles {
-	return api.MachineTitles(membersOf(ctx, svc))
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	st, _ := api.OpStatus.Call(ctx, svc, api.StatusRequest{Background: true}) // The names will do.
+	return st.Cluster.Titles
 }

@@ -514,6 +514,9 @@ func nodeTable(nodes []api.ClusterMember, style tableStyle) *output.Table {
 		row = append(row, cmp.Or(titles.Of(n.InvitedBy), "-"))
 		if style.roles {
 			row = slices.Insert(row, 1, roleLabel(n))
+			if !spelling.Resembles(row[0], n.Name) { // Conflict copies and suggested commands have the name.
+				row[0] += " (" + n.Name + ")"
+			}
 		} else if n.Server {
 			row[0] += " (server)"
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // runSpace implements `status --space`.
@@ -39,7 +40,7 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 		text.WriteString("\n")
 		output.Wrap(&text, "", 0, render.WithCommands(advice.Summary, advice.Actions))
 	}
-	writeLosses(&text, s)
+	writeLosses(&text, s, machineTitlesOf(ctx, svc))
 	if err := printLargest(&text, s.Largest); err != nil {
 		return err
 	}
@@ -99,14 +100,14 @@ func writeUnfinishedUploads(w *strings.Builder, s api.Space, titles folderTitles
 }
 
 // writeLosses says what would be lost with each machine.
-func writeLosses(w *strings.Builder, s api.Space) {
+func writeLosses(w *strings.Builder, s api.Space, machines spelling.Titles) {
 	if len(s.Losses) > 0 {
 		w.WriteString("\n")
 	}
 	for _, loss := range s.Losses {
-		name := output.Printable(loss.Machine)
+		name := output.Printable(machines.Of(loss.Machine))
 		if loss.Backup {
-			name = "the backup " + name
+			name = "the backup " + output.Printable(loss.Machine)
 		}
 		fmt.Fprintf(w, "losing %s would lose %s\n", name, loss.Summary)
 	}

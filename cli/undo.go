@@ -149,6 +149,7 @@ func runUndo(ctx context.Context, a *app, arg string, dryRun bool) error {
 		if shownInFull && a.out.IsTerminal(a.out.Stdout) {
 			report.List = nil
 		}
+		report.Node = machineTitlesOf(ctx, svc).Of(report.Node)
 		err = report.print(a.out.Stdout)
 	}
 	switch {

@@ -17,8 +17,9 @@ type Removal struct {
 }
 
 type rowRemoval struct {
-	Name string `codec:"n"`
-	By   []byte `codec:"b"`
+	Name  string `codec:"n"`
+	By    []byte `codec:"b"`
+	Title string `codec:"l,omitempty"`
 }
 
 // Removal returns the last removal of node n, which may have been admitted again since. Versions
@@ -31,6 +32,24 @@ func (v MemberView) Removal(n id.Node) (Removal, bool, error) {
 	}
 	by, err := wire.GetFixed[id.Node](row.By)
 	return Removal{Name: row.Name, By: by}, err == nil, err
+}
+
+// Titles returns NodeRecord.Title by name, for the members and for the machines that were lost or removed.
+// If a name was used again, the member has it.
+func (v MemberView) Titles() (map[string]string, error) {
+	titles := map[string]string{}
+	err := v.d.prefix([]byte{keyRemoval}, func(key, _ []byte) error {
+		row := new(rowRemoval)
+		_, err := v.d.row(key, row)
+		titles[row.Name] = row.Title
+		return err
+	})
+	lost, lostErr := v.Lost()
+	members, membersErr := v.All()
+	for _, r := range slices.Concat(lost, members) {
+		titles[r.Name] = r.Title
+	}
+	return titles, errors.Join(err, lostErr, membersErr)
 }
 
 // LeftOutByBackup reports whether node n was removed only because a new machine was recovered from a backup,
@@ -141,7 +160,7 @@ func (v *View) WelcomesSavesOf(author id.Node, folder id.Folder) (bool, error) {
 }
 
 func (w memberWriter) recordRemoval(r command.NodeRecord, by id.Node) {
-	w.txn.set(nodeKey(keyRemoval, r.ID), packRow(&rowRemoval{Name: r.Name, By: wire.PutFixed(by)}))
+	w.txn.set(nodeKey(keyRemoval, r.ID), packRow(&rowRemoval{Name: r.Name, By: wire.PutFixed(by), Title: r.Title}))
 }
 
 // RemoveOthers makes self the only member, even if it had been removed. Unlike after a RecoverCmd,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/action"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // Operations on conflicts.
@@ -53,6 +54,8 @@ type ConflictDetail struct {
 	Resolved uint64 `json:"resolved_revision"`
 	// ThisMachine is the name of the node that answered.
 	ThisMachine string `json:"this_machine"`
+	// Titles is ClusterStatus.Titles.
+	Titles spelling.Titles `json:"titles,omitempty"`
 	// A side is nil if it was deleted or never existed.
 	Base    *ConflictSide `json:"base"`
 	Current *ConflictSide `json:"current"`

@@ -135,6 +135,8 @@ type ClusterStatus struct {
 	Term      uint64          `json:"term"`
 	HasQuorum bool            `json:"has_quorum"`
 	Nodes     []ClusterMember `json:"nodes"`
+	// Titles has the names of present and former members as they were written, where that differs.
+	Titles spelling.Titles `json:"titles,omitempty"`
 	// Stale is true if a leader is known, but this node is behind it or another online member, or cannot tell.
 	Stale bool `json:"stale,omitempty"`
 	// Unreported names the members that have been unreachable since this daemon started. It is not

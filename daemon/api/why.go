@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // OpWhy explains one path.
@@ -47,6 +48,8 @@ type WhyPath struct {
 	// PeerReasons lists the reasons why a path that needs no work on this node may still not be in
 	// sync. Step describes only this node.
 	PeerReasons []*reason.Reason `json:"peer_reasons,omitempty"`
+	// Titles is ClusterStatus.Titles.
+	Titles spelling.Titles `json:"titles,omitempty"`
 	// Explanation describes the state in full. See summary.Path.
 	Explanation []*reason.Reason `json:"explanation"`
 }

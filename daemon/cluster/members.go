@@ -29,9 +29,10 @@ type Members struct {
 	Disconnect func(id.Node) // closes the connections to a removed member
 	OnChange   func()        // called after the membership changes
 
-	mu    sync.RWMutex // guards the fields below
-	nodes map[id.Node]command.NodeRecord
-	names map[id.Node]string // see meta.View.NodeNames
+	mu     sync.RWMutex // guards the fields below
+	nodes  map[id.Node]command.NodeRecord
+	names  map[id.Node]string // see meta.View.NodeNames
+	titles spelling.Titles    // replaced, but never modified
 	// index is the log index that nodes reflects, or 0 for the inviter's list. After a crash
 	// the state machine may be behind it, and is ignored until it catches up.
 	index uint64
@@ -163,11 +164,22 @@ func (m *Members) Name(n id.Node) string {
 }
 
 // Title is like Name, but returns the name as it was written.
-func (m *Members) Title(n id.Node) string {
-	name := m.Name(n)
+func (m *Members) Title(n id.Node) string { return m.Titles().Of(m.Name(n)) }
+
+// Titles returns the titles of present and former members. The caller must not modify them.
+func (m *Members) Titles() spelling.Titles {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return cmp.Or(spelling.MachineTitle(name, m.nodes[n].Title), name)
+	return m.titles
+}
+
+// machineTitles returns those titles in v that are safe to show, or nil if there are none.
+func machineTitles(v *meta.View) (spelling.Titles, error) {
+	titles, err := v.Members().Titles()
+	for name, written := range titles {
+		titles[name] = spelling.MachineTitle(name, written)
+	}
+	return spelling.Titles(titles).Only(slices.Collect(maps.Keys(titles))...), err
 }
 
 // NameInHistory is like Name, but also knows the names of removed members.
@@ -215,6 +227,10 @@ func (m *Members) Refresh() error {
 	if err != nil {
 		return err
 	}
+	titles, err := machineTitles(v)
+	if err != nil {
+		return err
+	}
 	removal, wasRemoved, err := v.Members().Removal(m.self)
 	if err != nil {
 		return err
@@ -244,6 +260,7 @@ func (m *Members) Refresh() error {
 	}
 	m.nodes = next
 	m.names = names
+	m.titles = titles
 	m.index = index
 	m.recoveries = info.Recoveries
 	lapsed := m.dropIntroduced(m.hasLapsed)

@@ -169,13 +169,8 @@ func (s *reader) saveOf(v *meta.View, c meta.Commit) (save api.Save) {
 
 // machineTitle returns api.Save.NodeTitle. It goes by the name, which a machine keeps when it gets a new key.
 func machineTitle(v *meta.View, name string) string {
-	members, _ := v.Members().All() // The plain name will do.
-	for _, m := range members {
-		if m.Name == name {
-			return spelling.MachineTitle(name, m.Title)
-		}
-	}
-	return ""
+	titles, _ := v.Members().Titles() // The plain name will do.
+	return spelling.MachineTitle(name, titles[name])
 }
 
 // personAndDevice returns api.Save.By. That only adds to the author's plain name, so a failure leaves it empty.

@@ -217,7 +217,7 @@ func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 		}
 		name = id.MakeName(strings.SplitN(host, ".", 2)[0], "node")
 	}
-	if err := id.CheckName(name); err != nil {
+	if err := spelling.CheckPlain(name); err != nil {
 		return c, fmt.Errorf("%w: %w", ErrUsage, err)
 	}
 	advertised, err := config.ParseAdvertise(advertise)

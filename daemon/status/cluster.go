@@ -87,6 +87,7 @@ func (c *ClusterReporter) connectivity() api.ClusterStatus {
 	st := api.ClusterStatus{
 		ID: c.ID.String(), Leader: c.Members.Name(raft.Leader), Term: raft.Term,
 		HasQuorum: raft.HasQuorum, Removed: c.Quorum.Removed(), Superseded: c.Superseded(),
+		Titles: c.Members.Titles(),
 	}
 	if st.Removed {
 		st.RemovedBy = c.Standings.RemovedBy()

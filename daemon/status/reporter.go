@@ -375,7 +375,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	}
 	res.Folder = rec.Name
 	res.State = st.State
-	res.Reasons = summary.Folder(st, c, time.Now())
+	res.Reasons = summary.WithMachineTitles(c.Nodes, summary.Folder(st, c, time.Now())...)
 	if st.State == api.StateHalted || st.State == api.StatePaused {
 		res.Path, res.PathB64 = api.EncodePath(string(path))
 		res.Step = string(folder.Stuck)
@@ -422,7 +422,7 @@ func (r *Reporter) whyPath(
 ) (api.WhyPath, error) {
 	w := api.WhyPath{
 		Step: string(x.Step), Cause: summary.PathCause(st, x.Reason.InFolder(rec.Name)), Since: optionalTime(x.Since),
-		DoneBytes: x.Work.Done, SizeBytes: x.Work.Size, Rate: x.Work.Rate,
+		DoneBytes: x.Work.Done, SizeBytes: x.Work.Size, Rate: x.Work.Rate, Titles: c.Titles,
 	}
 	w.Path, w.PathB64 = api.EncodePath(string(x.Path))
 	var author id.Node
@@ -435,7 +435,7 @@ func (r *Reporter) whyPath(
 		}
 		if ok {
 			author = commit.Node
-			w.Node = r.Cluster.Members.Name(author)
+			w.Node = r.Cluster.Members.NameInHistory(author)
 		}
 	}
 	switch {

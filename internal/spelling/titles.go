@@ -3,6 +3,9 @@ package spelling
 import (
 	"cmp"
 	"strings"
+	"unicode"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 // MachineTitle is like Title, for a machine. The title need not suit a directory.
@@ -13,6 +16,26 @@ func MachineTitle(name, written string) string {
 		return written
 	}
 	return ""
+}
+
+// CheckPlain checks a result of MachineName or BackupName. Those return an unusable name unchanged, and Check
+// says best what is wrong with it.
+func CheckPlain(name string) error {
+	if err := Check(name); err != nil {
+		return err
+	}
+	return id.CheckName(name)
+}
+
+// Resembles reports whether a and b differ at most in case, spaces and punctuation.
+func Resembles(a, b string) bool {
+	keepWords := func(r rune) rune {
+		if unicode.IsLetter(r) || unicode.IsDigit(r) {
+			return r
+		}
+		return -1
+	}
+	return strings.EqualFold(strings.Map(keepWords, a), strings.Map(keepWords, b))
 }
 
 // ShareTitle returns what to call a person's folder, device or link, such as "李明's phone". name and label are those of the

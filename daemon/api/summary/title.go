@@ -32,8 +32,9 @@ func titled(st *api.Status, r *reason.Reason) *reason.Reason {
 		}
 	}
 	titles := api.MachineTitles(st.Cluster.Nodes)
+	maps.Copy(titles, st.Cluster.Titles)
 	maps.Copy(titles, r.Titles)
-	c.Titles = titles.Only(slices.Concat(r.Nodes, slices.Collect(maps.Keys(r.Titles)))...)
+	c.Titles = titles.Only(slices.Concat(r.Nodes, []string{r.Detail}, slices.Collect(maps.Keys(r.Titles)))...)
 	c.Cause = titled(st, r.Cause)
 	c.Since = titled(st, r.Since)
 	return &c

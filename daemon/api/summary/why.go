@@ -13,6 +13,10 @@ import (
 // Path derives the reasons for the path's state: its step, followed by the
 // cause, progress and duration where those are known.
 func Path(w api.WhyPath, now time.Time) []*reason.Reason {
+	return allTitled(&api.Status{Cluster: api.ClusterStatus{Titles: w.Titles}}, pathReasons(w, now))
+}
+
+func pathReasons(w api.WhyPath, now time.Time) []*reason.Reason {
 	step := stepReason(w)
 	out := reasonList{step}
 	if w.Step == "in_sync" || w.Step == "unknown" {
@@ -23,7 +27,7 @@ func Path(w api.WhyPath, now time.Time) []*reason.Reason {
 	}
 	for _, h := range w.Holders {
 		if !h.Online {
-			out.add(offlineNode(h.Name, nil, h.LastSeen, now))
+			out.add(offlineNode(h.Name, w.Titles, h.LastSeen, now))
 		}
 		if h.Paused {
 			out.addNodes(reason.PausedOnNodes.Code(), []string{h.Name})
@@ -33,7 +37,7 @@ func Path(w api.WhyPath, now time.Time) []*reason.Reason {
 		out.say(bytesize.Format(w.DoneBytes) + " of " + bytesize.Format(w.SizeBytes) + " done")
 		out.addTimeLeft(w.SizeBytes-w.DoneBytes, w.Rate)
 	}
-	out.sayNodes("downloading from", w.Sources)
+	out.sayNodes("downloading from", w.Titles.OfAll(w.Sources))
 	if w.Since != nil {
 		out.say("this started " + render.Duration(now.Sub(*w.Since)) + " ago")
 	}
@@ -62,12 +66,12 @@ func stepReason(w api.WhyPath) *reason.Reason {
 
 // stepText describes the steps that have neither a cause nor advice.
 func stepText(w api.WhyPath) string {
-	version := fmt.Sprintf("revision %d, committed by %q", w.Revision, w.Node)
+	version := fmt.Sprintf("revision %d, committed by %q", w.Revision, w.Titles.Of(w.Node))
 	switch w.Step {
 	case "in_sync", "unknown":
 		switch {
 		case w.Kind == "absent":
-			return fmt.Sprintf("deleted in revision %d by %q", w.Revision, w.Node)
+			return fmt.Sprintf("deleted in revision %d by %q", w.Revision, w.Titles.Of(w.Node))
 		case w.Step == "unknown":
 			return "it exists neither on this machine nor in the folder's history"
 		case len(w.PeerReasons) > 0 && w.Kind == "":
@@ -88,7 +92,7 @@ func stepText(w api.WhyPath) string {
 	case "missing":
 		var names []string
 		for _, h := range w.Holders {
-			names = append(names, h.Name)
+			names = append(names, w.Titles.Of(h.Name))
 		}
 		return "waiting for content stored on " + render.Nodes(names)
 	case "receiving":

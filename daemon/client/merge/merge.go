@@ -121,7 +121,7 @@ func Machine(d api.ConflictDetail, node string) string {
 	if node == d.ThisMachine {
 		return "this machine"
 	}
-	return node
+	return d.Titles.Of(node)
 }
 
 // Authors names the machines that last changed the current and the other version. The names

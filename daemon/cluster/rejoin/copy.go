@@ -140,7 +140,7 @@ func (n *stoppedNode) joinAsNewMachine(ctx context.Context, written string) (non
 // checkNewName rejects a name that is invalid, or that config.toml would override.
 func (n *stoppedNode) checkNewName(name string) error {
 	if name != "" {
-		if err := id.CheckName(name); err != nil {
+		if err := spelling.CheckPlain(name); err != nil {
 			return api.Usagef("rejoin: %w", err)
 		}
 	}

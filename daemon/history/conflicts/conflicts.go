@@ -244,6 +244,7 @@ func (s *Service) Show(_ context.Context, r api.ConflictRequest) (d api.Conflict
 	d.Revision = revisions.PublicNumber(folder, shown)
 	d.Resolved = revisions.PublicNumber(folder, x.ResolvedAt)
 	d.ThisMachine = s.members.Name(s.self)
+	d.Titles = s.members.Titles()
 	for to, y := range map[**api.ConflictSide]meta.Version{&d.Base: sides.Base, &d.Current: sides.Current, &d.Other: sides.Other} {
 		if *to, err = s.conflictSide(folder, x, y); err != nil {
 			return d, err
@@ -459,7 +460,7 @@ func (s *Service) baseCommit(
 		}
 		if r.Strict || commit.Node != s.self {
 			return c, api.Failf("resolve %s: %s was changed by %s at revision %s, after you viewed the conflict",
-				r.ID(), api.DisplayPath(p), s.members.NameInHistory(commit.Node),
+				r.ID(), api.DisplayPath(p), s.members.Titles().Of(s.members.NameInHistory(commit.Node)),
 				revisions.Label(folder, at.Revision)).
 				WithActions(r.ShowAction())
 		}

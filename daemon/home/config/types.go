@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -87,7 +86,7 @@ func parseName(s string) (string, error) {
 	if s == "" {
 		return "", nil
 	}
-	return s, id.CheckName(spelling.MachineName(s))
+	return s, spelling.CheckPlain(spelling.MachineName(s))
 }
 
 // Limits on scan_interval. A shorter one would keep the node scanning constantly, and a longer

@@ -197,7 +197,7 @@ func (s *Service) add(
 	ctx context.Context, req api.BackupAddRequest, rescued uint64,
 ) (res api.BackupAddResult, err error) {
 	c := NewConfig(req)
-	if err := id.CheckName(c.Name); err != nil {
+	if err := spelling.CheckPlain(c.Name); err != nil {
 		return res, api.Usagef("add backup: %w", err)
 	}
 	if err := s.backupOptions(c).Location.Validate(); err != nil {
@@ -297,7 +297,7 @@ func (s *Service) checkAdd(ctx context.Context, c Config, old *backup) error {
 	return s.checkNameIsFree(ctx, c)
 }
 
-// checkNameIsFree refuses the name of a backup that another machine makes, unless c is an existing backup of that name.
+// checkNameIsFree refuses the name of a backup that another machine makes, unless c is that same backup.
 func (s *Service) checkNameIsFree(ctx context.Context, c Config) error {
 	all, err := view(s.opts.Machine, foldersOf)
 	if err != nil {
@@ -318,12 +318,13 @@ func (s *Service) checkNameIsFree(ctx context.Context, c Config) error {
 		if err != nil {
 			return connectError(c, err)
 		}
-		if owner.Name == c.Name {
+		isSameBackup := func(k command.Keeper) bool { return k.ID == owner.ID && k.Name == c.Name }
+		if slices.ContainsFunc(records, isSameBackup) {
 			return nil
 		}
 	}
 	return api.Failf("the name %q is taken by a backup that %s makes", c.Name, s.opts.Members.Title(records[i].Writer)).
-		WithHint("choose another name, or give the location and the recovery key of that backup to take it over")
+		WithHint("choose another name")
 }
 
 func nameTaken(by *backup) error {

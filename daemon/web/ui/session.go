@@ -150,7 +150,7 @@ func (h handlers) session(ctx context.Context, _ emptyRequest) (sessionResponse,
 		return sessionResponse{}, err
 	}
 	res := sessionResponse{
-		Kind: "admin", Name: status.Node.Name, Problems: []sessionProblem{}, Folders: []sessionFolder{},
+		Kind: "admin", Name: status.Cluster.Titles.Of(status.Node.Name), Problems: []sessionProblem{}, Folders: []sessionFolder{},
 		WindowsProfile: windowsProfile(), KnownDirectories: offer.Known(),
 	}
 	for _, p := range status.AllProblems.Failing() {

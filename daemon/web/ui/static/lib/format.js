@@ -132,6 +132,16 @@ export const authorOf = ({ by, node, node_title }) => by ?? node_title ?? node;
  */
 export const byWhom = (change) => `${change.by ? "by" : "on"} ${authorOf(change)}`;
 
+/**
+ * resembles reports whether two names differ at most in case, spaces and punctuation.
+ * @param {string} a @param {string} b
+ */
+export function resembles(a, b) {
+  /** @param {string} text */
+  const letters = (text) => text.toLowerCase().replace(/[^\p{L}\p{N}]/gu, "");
+  return letters(a) === letters(b);
+}
+
 // These are the letters that the daemon's package spelling replaces, apart from those with an accent.
 /** @type {Record<string, string>} */
 const respelled = { ß: "ss", æ: "ae", œ: "oe", ø: "o", ł: "l", đ: "d", ı: "i" };

@@ -17,11 +17,11 @@ export const THROUGHPUT_WINDOW = 120_000;
 export const live = new Store(/** @type {Live} */ ({ status: null, error: null, samples: [] }));
 
 /**
- * machineTitle returns a machine's name as it was written, such as "Home NAS" for "home-nas".
+ * machineTitle returns a machine's name as it was written, such as "Home NAS" for "home-nas". It knows removed machines too.
  * @param {string} [name]
  */
 export const machineTitle = (name = "") =>
-  live.value.status?.cluster.nodes?.find((member) => member.name === name)?.title ?? name;
+  new Map(Object.entries(live.value.status?.cluster.titles ?? {})).get(name) ?? name;
 
 /** @param {number} ms */
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));

@@ -11,7 +11,7 @@ import { reportRevoked, unawareNotice } from "../components/revoked.js";
 import { ReplacesField, soleServer, StaysOnField } from "../components/server.js";
 import { Upgrade } from "../components/upgrade.js";
 import { call } from "../lib/api.js";
-import { dateTime } from "../lib/format.js";
+import { dateTime, resembles } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { live, machineTitle } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
@@ -98,6 +98,7 @@ function MachineRow({ member, status, details, children }) {
     <div class="grow">
       <div class="inline">
         <span class="title">${machineTitle(member.name)}</span>
+        ${!resembles(machineTitle(member.name), member.name) && html`<span class="muted">(${member.name})</span>`}
         ${member.server && html`<${Badge} label="Server" />`}
         <span class="live"
           ><${Badge} tone=${member.online ? "good" : "neutral"} label=${member.online ? "Online" : "Offline"}

@@ -8,6 +8,7 @@ import { useLoad } from "../lib/hooks.js";
 import { display, pathOf } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
 import { titleOf } from "../lib/session.js";
+import { machineTitle } from "../lib/status.js";
 import { html } from "../lib/view.js";
 
 /** @param {{folder: Api.FolderStatus}} props */
@@ -123,7 +124,7 @@ function HeldBack({ held }) {
 function Losses({ losses, loss_notice }) {
   /** @param {Api.Loss} loss */
   const line = ({ machine, remote, summary }) =>
-    html`<p>Losing ${remote && "the backup "}<strong>${machine}</strong> would lose ${summary}.</p>`;
+    html`<p>Losing ${remote && "the backup "}<strong>${remote ? machine : machineTitle(machine)}</strong> would lose ${summary}.</p>`;
   return html`<${Card} title="If a machine is lost">
     <div class="stack padded">
       ${losses?.map(line)} ${loss_notice && html`<p class="muted"><${Sentence} text=${loss_notice} /></p>`}
