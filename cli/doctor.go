@@ -52,8 +52,9 @@ func runDoctor(ctx context.Context, a *app, all bool) error {
 	} else {
 		if rep.Running {
 			titles := titlesOf(ctx, a.daemon.serviceAt(home))
+			machines := machineTitlesOf(ctx, a.daemon.serviceAt(home))
 			for i, f := range rep.Findings {
-				rep.Findings[i].Subject = titles.of(f.Subject)
+				rep.Findings[i].Subject = machines.Of(titles.of(f.Subject))
 			}
 		}
 		_, err = fmt.Fprint(a.out.Stdout, doctorText(rep, all, a.out.UsesColour(a.out.Stdout)))

@@ -1006,6 +1006,11 @@ components:
           format: int64
           minimum: 0
           type: integer
+        titles:
+          additionalProperties:
+            type: string
+          type: object
+          x-omitempty: true
         tolerance:
           $ref: "#/components/schemas/Reason"
           x-omitempty: true
@@ -1173,6 +1178,11 @@ components:
         time:
           format: date-time
           type: string
+        titles:
+          additionalProperties:
+            type: string
+          type: object
+          x-omitempty: true
         winner_node:
           type: string
         winner_revision:

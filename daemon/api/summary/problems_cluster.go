@@ -60,7 +60,7 @@ func (c *collector) removal() api.Problem {
 	p := c.failure(Removal(c.st.Cluster))
 	lead := "if a stolen machine removed it"
 	if by := c.st.Cluster.RemovedBy; by != "" {
-		lead = fmt.Sprintf("if %q was stolen", api.MachineTitles(c.st.Cluster.Nodes).Of(by))
+		lead = fmt.Sprintf("if %q was stolen", c.st.Cluster.Titles.Of(by))
 	}
 	p.Actions = append(p.Actions, action.LockOutOthers().If(lead+", and you want to invite the others again from here"))
 	return p

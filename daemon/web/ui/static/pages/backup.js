@@ -6,13 +6,13 @@ import { answersFor, explain, RecoveryKeyField, useLocation } from "../component
 import { Problems, problemsAbout } from "../components/problems.js";
 import { isOnServer, soleServer } from "../components/server.js";
 import { call, token } from "../lib/api.js";
-import { ago, bytes, count, dateTime, day } from "../lib/format.js";
+import { ago, bytes, count, dateTime, day, resembles } from "../lib/format.js";
 import { Store, useStore } from "../lib/hooks.js";
 import { titleOf } from "../lib/session.js";
 import { machineTitle } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 
-/** @typedef {Api.BackupKeyResult & {versioned?: boolean}} Added */
+/** @typedef {Api.BackupKeyResult & {versioned?: boolean, typed?: string}} Added */
 
 // keySheet is the backup whose recovery key the page shows. In the browser, the key is only ever in this tab's memory.
 const keySheet = new Store(/** @type {Added | null} */ (null));
@@ -230,8 +230,8 @@ function AddDialog({ status, existing }) {
       return explain(error);
     });
     const { recovery_key } = added;
-    if (recovery_key) keySheet.set({ ...added, recovery_key, endpoint: location.endpoint });
-    else notify(`This machine now makes the backup ${name}`);
+    if (recovery_key) keySheet.set({ ...added, recovery_key, endpoint: location.endpoint, typed: name });
+    else notify(`This machine now makes the backup ${added.name}`);
     if (!added.rescued) return true;
     openDialog(RescuedDialog, { name, rescued: added.rescued });
     return false;
@@ -239,10 +239,10 @@ function AddDialog({ status, existing }) {
 
   const server = soleServer(status.cluster);
   const serverIsBetter = !existing && server && server.id !== status.node.id;
-  const advice = html`<${Notice}>
-    This machine, ${machineTitle(status.node.name)}, would make the backup, and only while it is on. Your server
-    ${machineTitle(server?.name)} is the better place: open Lockstep there to add it.
-  <//>`;
+  const adviceText =
+    `This machine, ${machineTitle(status.node.name)}, would make the backup, and only while it is on. ` +
+    `Your server ${machineTitle(server?.name)} is the better place: open Lockstep there to add it.`;
+  const advice = html`<${Notice}>${adviceText}<//>`;
   const nameField = html`<${Field} label="Name" placeholder=${suggested} value=${typedName} onValue=${setTypedName} />`;
   const keyField = html`<${RecoveryKeyField} value=${key} onValue=${setKey} required=${false} />`;
   const title = existing ? `Change ${existing.name}` : "Add a backup";
@@ -281,12 +281,14 @@ function RecoveryKey({ added }) {
   const versioned = html`<${Notice}>
     This bucket keeps deleted objects. It grows without end, unless you let your provider expire their old versions.
   <//>`;
+  const isRenamed = added.typed && !resembles(added.typed, added.name);
+  const renamed = html`<${Notice}>The backup “${added.typed}” is listed as ${added.name}.<//>`;
   const printButton = html`<button type="button" onClick=${() => print()}>Print</button>`;
   return html`<${PageHeader}
       title="Store your recovery key"
       subtitle="Without it, nobody can get your files back from this backup. After Done, it is never shown again."
     />
-    ${added.same_disk && sameDisk} ${added.versioned && versioned}
+    ${isRenamed && renamed} ${added.same_disk && sameDisk} ${added.versioned && versioned}
     <section class="card stack padded key-sheet">
       <h2>Lockstep recovery key</h2>
       <${Command} text=${added.recovery_key}>${inGroups(added.recovery_key)}<//>
