@@ -41,7 +41,8 @@ function findingRow({ check, subject, level, waiting, message, fix, actions }) {
   return html`<li>
     <div class="grow">
       <div class="inline">
-        <span class="title">${capitalize(check)}${subject && `: ${machineTitle(titleOf(subject))}`}</span><${Badge} ...${badge} />
+        <span class="title">${capitalize(check)}${subject && `: ${machineTitle(titleOf(subject))}`}</span
+        ><${Badge} ...${badge} />
       </div>
       <p class="muted"><${Sentence} text=${message} /><${Sentence} text=${fix} /></p>
       <${Actions} actions=${actions} />
