@@ -123,11 +123,10 @@ function HeldBack({ held }) {
 /** @param {Api.Space} props */
 function Losses({ losses, loss_notice }) {
   /** @param {Api.Loss} loss */
-  const line = ({ machine, remote, summary }) =>
-    html`<p>
-      Losing ${remote && "the backup "}<strong>${remote ? machine : machineTitle(machine)}</strong> would lose
-      ${summary}.
-    </p>`;
+  const line = ({ machine, remote, summary }) => {
+    const name = remote ? machine : machineTitle(machine);
+    return html`<p>Losing ${remote && "the backup "}<strong>${name}</strong> would lose ${summary}.</p>`;
+  };
   return html`<${Card} title="If a machine is lost">
     <div class="stack padded">
       ${losses?.map(line)} ${loss_notice && html`<p class="muted"><${Sentence} text=${loss_notice} /></p>`}
