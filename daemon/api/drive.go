@@ -218,6 +218,12 @@ type DriveChange struct {
 	Action DriveAction `json:"action"`
 	Path   RawPath     `json:"path"`
 	From   RawPath     `json:"from,omitempty"`
+	// In, if set, is the ID of the directory at which Path starts, wherever that is now. The change fails with
+	// reason.DriveNotFound if it is gone.
+	In string `json:"in,omitempty"`
+	// Key, if set, is a random text from the client. A request that repeats the key of the same principal has no
+	// further effect, and gets the first answer.
+	Key string `json:"key,omitempty"`
 	// Base is the version of Path that the client has seen, so that a change since then is an ordinary
 	// conflict. A save follows Base if that has been moved. Without Base, the change is based on what
 	// Path has now. If Base has no ID, the client has seen no entry there.

@@ -119,6 +119,8 @@ type ShowCommit struct {
 
 // PathState describes a path at a revision.
 type PathState struct {
+	// ID stays the same through renames and edits; see Target.Entry.
+	ID   string `json:"id,omitempty"`
 	Kind string `json:"kind"`
 	Size int64  `json:"size"`
 	Mode string `json:"mode"` // octal: "0644"
@@ -295,6 +297,8 @@ type LogVersion struct {
 	Save
 	// Action is "create", "modify", "attributes", "rename" or "delete".
 	Action string `json:"action"`
+	// ID is as in PathState.
+	ID string `json:"id,omitempty"`
 	// Path is the path at that revision. The log follows renames.
 	Path    string     `json:"path"`
 	PathB64 string     `json:"path_b64,omitempty"`
@@ -342,6 +346,8 @@ type CatInfo struct {
 
 // RollbackRequest commits, as one new revision, the state of Target at Rev.
 type RollbackRequest struct {
+	// Key is as in DriveChange.
+	Key     string `json:"key,omitempty"`
 	Target  Target `json:"target"`
 	Rev     Rev    `json:"rev"`
 	Message string `json:"message,omitempty"`

@@ -86,6 +86,8 @@ type Deletion struct {
 // UndeleteRequest recovers the deleted paths at or below Target. By default it omits those that
 // were deleted more than a minute before their directory was.
 type UndeleteRequest struct {
+	// Key is as in DriveChange.
+	Key    string `json:"key,omitempty"`
 	Target Target `json:"target"`
 	// All recovers paths whenever they were deleted, temporary files, and versions that a conflict resolution
 	// discarded.

@@ -12,6 +12,9 @@ type Target struct {
 	// Folder is a folder name. Rel is a path within it, or empty for the root.
 	Folder string  `json:"folder,omitempty"`
 	Rel    RawPath `json:"rel,omitempty"`
+	// Entry, if set, is the ID of the file or directory at which Rel starts, wherever that is now. A request that names
+	// what it has seen in this way is not misled by a rename.
+	Entry string `json:"entry,omitempty"`
 	// Local is an absolute, clean path on this machine, symlinks not resolved.
 	// The node finds the folder that holds it.
 	Local RawPath `json:"local,omitempty"`

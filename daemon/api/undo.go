@@ -12,6 +12,8 @@ var OpUndo = stream[UndoRequest, RollbackChange, UndoResult](Operation{
 
 // UndoRequest takes back one change as a new revision, and keeps all later changes.
 type UndoRequest struct {
+	// Key is as in DriveChange.
+	Key    string `json:"key,omitempty"`
 	Target Target `json:"target"`
 	// Rev is the revision whose changes within Target are taken back. Nil means Target's last change.
 	Rev    *Rev `json:"rev,omitempty"`

@@ -19,6 +19,8 @@ const (
 	PersonalNames Level = 25
 	// MachineTitles records the names of machines as they were written.
 	MachineTitles Level = 25
+	// Moves links the revisions of a move between folders, and lets its undo withdraw what it added.
+	Moves Level = 25
 
 	// Latest is the highest level that has been defined.
 	Latest = Aside

@@ -86,6 +86,8 @@ type CommitCmd struct {
 	// Undoes, if not zero, is the revision that the changes take back. Origin must be OriginTransaction.
 	// The commit then has OriginUndo, and reopens conflicts as RollbackCmd.Reopen does.
 	Undoes id.Revision
+	// Move links the commit to a move between folders.
+	Move Move
 	// KeepLastEdit is described at rules.Commit. Commits from before rules version 16 lack it.
 	KeepLastEdit bool
 	// Renew makes an accepted commit also do what PersonRenew does. Because both happen in one log entry, no machine

@@ -232,6 +232,8 @@ type GuestCommitCmd struct {
 	// PersonalNames judges a person's save by the rules of level.PersonalNames; see meta.Share.PathsAt. It has no
 	// effect on the saves of other shares.
 	PersonalNames bool
+	// Move is as in a CommitCmd.
+	Move Move
 }
 
 func (GuestCommitCmd) isCommand() {}

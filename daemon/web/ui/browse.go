@@ -34,6 +34,7 @@ type browseRequest struct {
 
 type browseResponse struct {
 	Revision     uint64          `json:"revision"`
+	Directory    string          `json:"directory,omitempty" doc:"The ID of the listed directory, unless that is the root."`
 	Notice       string          `json:"notice,omitempty"`
 	Items        []api.ListEntry `json:"items" nullable:"false"`
 	More         bool            `json:"more"`

@@ -18,6 +18,8 @@ type changeRequest struct {
 	Folder string          `json:"folder" required:"true"`
 	Action api.DriveAction `json:"action" required:"true" enum:"mkdir,rename,remove,save"`
 	Path   api.RawPath     `json:"path" required:"true" doc:"A directory is removed with all that is in it."`
+	In     string          `json:"in,omitempty" doc:"The ID of the directory at which path starts, wherever that is now."`
+	Key    string          `json:"key,omitempty" maxLength:"64" doc:"A random text. A request that repeats it has no further effect, and gets the first answer."`
 	From   api.RawPath     `json:"from,omitempty" doc:"What is renamed to path."`
 	Text   string          `json:"text,omitempty" doc:"What is saved. At most 1 MiB."`
 	Base   string          `json:"base,omitempty" doc:"The version that a save edits, from link or change."`
@@ -102,4 +104,10 @@ func decodeBase(text string) (file api.DriveEntry, _ error) {
 		return file, newError(http.StatusUnprocessableEntity, "the base is not valid", "send the version from link")
 	}
 	return file, nil
+}
+
+func (h filesAPI) arrange(ctx context.Context, r api.ArrangeRequest) (api.ArrangeResult, error) {
+	res, err := api.OpDriveArrange.Call(ctx, h.node, r)
+	res.Revision = h.awaitHistory(ctx, res.Folder, res.Revision)
+	return res, err
 }

@@ -30,6 +30,7 @@ func (h filesAPI) register(web huma.API) {
 	post(web, "compare", "Compare two versions line by line", h.compare)
 	post(web, "change", "Create a directory, rename or remove a path, or save a text", h.change, withSavedText)
 	post(web, "move", "Move a file to another folder", h.move)
+	post(web, "arrange", api.OpDriveArrange.Summary, h.arrange)
 	post(web, "qr", "Draw a text as a QR code", drawQR)
 	post(web, "upload-check", "Find out which files an upload would replace", h.checkUpload)
 	describeUploads(web)

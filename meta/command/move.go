@@ -1,0 +1,44 @@
+package command
+
+import (
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// MoveID identifies one move between two folders.
+type MoveID [16]byte
+
+// MoveStep is the part that a commit has in a move. The values are part of the stored format.
+type MoveStep uint8
+
+// The steps of a move, and of its undo. Each can take several commits, and comes after the one before it.
+const (
+	// MoveArrive adds the entries to the destination.
+	MoveArrive MoveStep = 1
+	// MoveLeave deletes them from the source.
+	MoveLeave MoveStep = 2
+	// MoveReturn brings them back in the source.
+	MoveReturn MoveStep = 3
+	// MoveWithdraw deletes them from the destination, and hides them from its shares.
+	MoveWithdraw MoveStep = 4
+)
+
+// Move links a commit to a move between folders. It is zero for any other commit.
+type Move struct {
+	ID   MoveID
+	Step MoveStep
+	// Other is the move's other folder.
+	Other id.Folder
+}
+
+// IsZero reports whether the commit is no part of a move.
+func (m Move) IsZero() bool { return m == Move{} }
+
+// ArrivalOf returns the ID that an entry of the source gets in the destination. A move that is repeated after a crash
+// finds its own work by it, and so does an undo.
+func (m MoveID) ArrivalOf(source entry.ID) entry.ID {
+	sum := id.Sum(slices.Concat([]byte("lockstep moved entry v1\x00"), m[:], source[:]))
+	return entry.ID(sum[:len(entry.ID{})])
+}
