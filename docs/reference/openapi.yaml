@@ -225,6 +225,104 @@ components:
         name:
           type: string
       type: object
+    ArrangeItem:
+      additionalProperties: false
+      properties:
+        id:
+          type: string
+          x-omitempty: true
+        name:
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+          x-omitempty: true
+        path:
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+          x-omitempty: true
+      type: object
+    ArrangeRequest:
+      additionalProperties: false
+      properties:
+        action:
+          enum:
+            - remove
+            - move
+            - copy
+          type: string
+        folder:
+          type: string
+        if_taken:
+          enum:
+            - ask
+            - keep_both
+            - skip
+          type: string
+          x-omitempty: true
+        items:
+          items:
+            $ref: "#/components/schemas/ArrangeItem"
+          type:
+            - array
+            - "null"
+        key:
+          type: string
+          x-omitempty: true
+        to:
+          $ref: "#/components/schemas/Target"
+          x-omitempty: true
+      type: object
+    ArrangeResult:
+      additionalProperties: false
+      properties:
+        done:
+          format: int64
+          type: integer
+        folder:
+          type: string
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        stayed:
+          format: int64
+          type: integer
+          x-omitempty: true
+        taken:
+          items:
+            oneOf:
+              - type: string
+              - description: A path that is not valid UTF-8.
+                properties:
+                  b64:
+                    contentEncoding: base64
+                    type: string
+                required:
+                  - b64
+                type: object
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        vanished:
+          format: int64
+          type: integer
+      type: object
     Autostart:
       additionalProperties: false
       properties:
@@ -539,6 +637,10 @@ components:
           description: Whether the dates on which some photos were taken could not be read yet. Asking again continues.
           type: boolean
           x-omitempty: true
+        directory:
+          description: The ID of the listed directory, unless that is the root.
+          type: string
+          x-omitempty: true
         images:
           description: For each item, its offset among the photos and videos, or -1.
           items:
@@ -597,6 +699,15 @@ components:
               required:
                 - b64
               type: object
+          x-omitempty: true
+        in:
+          description: The ID of the directory at which path starts, wherever that is now.
+          type: string
+          x-omitempty: true
+        key:
+          description: A random text. A request that repeats it has no further effect, and gets the first answer.
+          maxLength: 64
+          type: string
           x-omitempty: true
         path:
           description: A directory is removed with all that is in it.
@@ -2726,6 +2837,9 @@ components:
         group:
           type: string
           x-omitempty: true
+        id:
+          type: string
+          x-omitempty: true
         kind:
           type: string
         mode:
@@ -3283,6 +3397,9 @@ components:
         group:
           type: string
           x-omitempty: true
+        id:
+          type: string
+          x-omitempty: true
         kind:
           type: string
         mode:
@@ -3633,6 +3750,9 @@ components:
           type: string
           x-omitempty: true
         from_b64:
+          type: string
+          x-omitempty: true
+        id:
           type: string
           x-omitempty: true
         kind:
@@ -4268,6 +4388,9 @@ components:
         content:
           type: string
         group:
+          type: string
+          x-omitempty: true
+        id:
           type: string
           x-omitempty: true
         kind:
@@ -5102,6 +5225,9 @@ components:
         from_b64:
           type: string
           x-omitempty: true
+        id:
+          type: string
+          x-omitempty: true
         kind:
           type: string
         mode:
@@ -5854,6 +5980,9 @@ components:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
+        key:
+          type: string
           x-omitempty: true
         message:
           type: string
@@ -7233,6 +7362,9 @@ components:
         checkpoint:
           type: string
           x-omitempty: true
+        entry:
+          type: string
+          x-omitempty: true
         folder:
           type: string
           x-omitempty: true
@@ -7418,6 +7550,9 @@ components:
         dry_run:
           type: boolean
           x-omitempty: true
+        key:
+          type: string
+          x-omitempty: true
         since:
           format: date-time
           type: string
@@ -7499,6 +7634,9 @@ components:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
+        key:
+          type: string
           x-omitempty: true
         rev:
           $ref: "#/components/schemas/Rev"
@@ -7888,6 +8026,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Dismiss alerts on this machine
+  /api/v1/arrange:
+    post:
+      operationId: arrange
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ArrangeRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ArrangeResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Remove, move or copy a selection as one change, within a folder or between two
   /api/v1/autostart:
     post:
       operationId: autostart
