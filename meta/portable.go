@@ -17,8 +17,8 @@ func (c Commit) Proposer() id.Node {
 	return c.Carrier
 }
 
-// HasCommit reports whether a Portable commit has been applied to the folder, even if it changed nothing.
-// Neither pruning nor a purge changes the answer.
+// HasCommit reports whether a commit that is Portable or has a Key has been applied to the folder, even if it changed
+// nothing. Neither pruning nor a purge changes the answer.
 func (v *FolderView) HasCommit(c command.CommitID) (bool, error) {
 	_, ok, err := v.d.r.Get(commitIDKey(v.folder, c))
 	return ok, err
@@ -45,18 +45,19 @@ type commitResult struct {
 	conflicts []rules.Conflict
 }
 
-// commitCmd applies a commit, unless it is a repeat of a Portable one.
+// commitCmd applies a commit, unless it is a repeat of one that is Portable or has a Key.
 func (w revisionWriter) commitCmd(e logEntry, cmd command.CommitCmd) (result commitResult, err error) {
 	var author carriedAuthor
 	var mirrored id.Revision
-	header := Commit{Folder: cmd.Folder, Origin: cmd.Origin, Message: cmd.Message}
+	isRecorded := cmd.Portable || !cmd.Key.IsZero()
+	header := Commit{Folder: cmd.Folder, Origin: cmd.Origin, Message: cmd.Message, ID: cmd.Key.CommitID()}
 	result.Outcome, err = w.runCommit(e, header, func(c *commit) error {
 		var err error
 		if author, err = c.identify(cmd); err != nil {
 			return err
 		}
 		header.ID = c.header.ID
-		if cmd.Portable {
+		if isRecorded {
 			_, result.known, err = w.txn.Get(commitIDKey(cmd.Folder, header.ID))
 			if err != nil || result.known {
 				return err
@@ -83,7 +84,7 @@ func (w revisionWriter) commitCmd(e logEntry, cmd command.CommitCmd) (result com
 	if err != nil || result.Kind == Refused {
 		return result, err
 	}
-	if cmd.Portable && !result.known {
+	if isRecorded && !result.known {
 		w.txn.set(commitIDKey(cmd.Folder, header.ID), []byte{})
 	}
 	if mirrored != 0 && !w.forked {

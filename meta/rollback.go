@@ -24,7 +24,18 @@ type rollback struct {
 
 func (w revisionWriter) rollbackCmd(e logEntry, cmd command.RollbackCmd) (Outcome, error) {
 	header := Commit{Folder: cmd.Folder, Origin: command.OriginRollback, Message: cmd.Message, Target: cmd.Target}
-	return w.runCommit(e, header, func(c *commit) error { return c.applyRollback(cmd) })
+	header.ID = cmd.Key.CommitID()
+	if !header.ID.IsZero() {
+		_, isRepeat, err := w.txn.Get(commitIDKey(cmd.Folder, header.ID))
+		if err != nil || isRepeat {
+			return Outcome{Kind: Unchanged}, err
+		}
+	}
+	out, err := w.runCommit(e, header, func(c *commit) error { return c.applyRollback(cmd) })
+	if err == nil && out.Kind != Refused && !header.ID.IsZero() {
+		w.txn.set(commitIDKey(cmd.Folder, header.ID), []byte{})
+	}
+	return out, err
 }
 
 func (c *commit) applyRollback(cmd command.RollbackCmd) error {

@@ -49,11 +49,13 @@ type ListRequest struct {
 
 // ListPage is one page of a listing, in byte order of paths.
 type ListPage struct {
-	Folder   string      `json:"folder"`
-	Path     string      `json:"path"` // "" for the folder's root
-	PathB64  string      `json:"path_b64,omitempty"`
-	Revision uint64      `json:"revision"`
-	List     []ListEntry `json:"list"`
+	Folder  string `json:"folder"`
+	Path    string `json:"path"` // "" for the folder's root
+	PathB64 string `json:"path_b64,omitempty"`
+	// Directory is the ID of the listed directory. It is empty for the root, and if a file lists itself.
+	Directory string      `json:"directory,omitempty"`
+	Revision  uint64      `json:"revision"`
+	List      []ListEntry `json:"list"`
 	// Next is the cursor of the next page, or empty on the last one. The work per page is limited,
 	// so a page can be short or empty without being the last.
 	Next string `json:"next,omitempty"`

@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -31,6 +32,8 @@ type Committer interface {
 	// Allow is called with the plan before data is read, when the content of a save is still zero, and again
 	// just before Commit. v is committed state. changes is empty if there is nothing to commit.
 	Allow(v *meta.View, changes []entry.Change) error
+	// CommitID returns the ID that the key of the request gives the commit, or zero if it has no key.
+	CommitID() command.CommitID
 	// Room returns the most data to accept in bytes, or -1.
 	Room() int64
 	// Withholds reports whether machines will keep what is saved at p off their disks.
@@ -83,7 +86,9 @@ func NewWriter(o WriterOptions) *Writer {
 type route struct {
 	Committer
 	folder id.Folder
-	spools spool.Dir
+	// commitID is zero unless the request has a key.
+	commitID command.CommitID
+	spools   spool.Dir
 	// read calls fn with the state on which the change is planned.
 	read func(fn func(*meta.View) error) error
 	// turn is held from the last plan until that is queued.
@@ -115,7 +120,7 @@ func (w *Writer) Change(ctx context.Context, c api.DriveChange, data io.Reader) 
 		defer source.Close()
 		data = sourceFile{io.NewSectionReader(source, 0, c.Size)}
 	}
-	lane := ownLane{folder: f.ID, proposer: w.opts.Proposer, local: w.opts.Local}
+	lane := ownLane{folder: f.ID, key: w.opts.Proposer.Key(c.Key), proposer: w.opts.Proposer, local: w.opts.Local}
 	if c.FromMount {
 		lane.message = api.ThroughMount
 	}
@@ -175,6 +180,12 @@ func (w *Writer) turnOf(f id.Folder) *sync.Mutex {
 }
 
 func (w *Writer) change(ctx context.Context, c api.DriveChange, data io.Reader, via route) (api.DriveEntry, error) {
+	via.commitID = via.CommitID()
+	saved, err := w.attempt(ctx, c, data, via)
+	return via.orFirstAnswer(ctx, saved, err)
+}
+
+func (w *Writer) attempt(ctx context.Context, c api.DriveChange, data io.Reader, via route) (api.DriveEntry, error) {
 	r := changeRequest{DriveChange: c, newID: workspace.NewIDs()}
 	if err := w.checkEarly(ctx, r, via); err != nil {
 		return api.DriveEntry{}, err
@@ -305,6 +316,9 @@ func explainNoSpace(err error, p id.Path) error {
 func (via route) plan(r changeRequest, inspect func(*history.Tree, changePlan)) (plan changePlan, err error) {
 	r.now = entry.TimeOf(time.Now())
 	err = via.readTree(func(v *meta.View, tree *history.Tree) error {
+		if err := via.checkNotRepeat(v); err != nil {
+			return err
+		}
 		if !via.untrusted {
 			r.checkChild = keepWithheld(tree, id.Path(r.Path))
 		}
@@ -312,6 +326,7 @@ func (via route) plan(r changeRequest, inspect func(*history.Tree, changePlan)) 
 		if err != nil {
 			return err
 		}
+		plan.nameResult(resultVersion(via.commitID))
 		if !via.untrusted {
 			if err := checkSource(tree, r, plan); err != nil {
 				return err
@@ -491,12 +506,16 @@ func nameOriginals(tree *history.Tree, firstQueued id.Revision, changes []entry.
 type ownLane struct {
 	folder   id.Folder
 	message  string
+	key      command.Key
 	proposer *propose.Proposer
 	local    *local.DB
 }
 
 // Allow implements Committer.
 func (ownLane) Allow(*meta.View, []entry.Change) error { return nil }
+
+// CommitID implements Committer.
+func (l ownLane) CommitID() command.CommitID { return l.key.CommitID() }
 
 // Room implements Committer.
 func (ownLane) Room() int64 { return -1 }
@@ -506,7 +525,7 @@ func (ownLane) Withholds(id.Path, entry.Kind) bool { return false }
 
 // Commit implements Committer, but waits only until the queue is durable.
 func (l ownLane) Commit(_ context.Context, changes []entry.Change) (func(context.Context) error, error) {
-	return l.sync, l.proposer.Append(l.folder, l.message, changes)
+	return l.sync, l.proposer.AppendWithKey(l.folder, l.message, l.key, changes)
 }
 
 func (l ownLane) sync(context.Context) error { return l.local.Sync() }

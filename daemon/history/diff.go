@@ -137,7 +137,7 @@ func pathState(v *meta.View, f id.Folder, x meta.Version) *api.PathState {
 		return nil
 	}
 	out := &api.PathState{
-		Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode),
+		ID: idText(x.ID), Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode),
 		Revision: revisions.PublicNumber(v.In(f), x.Revision),
 	}
 	out.Provisional = v.IsProvisional(x)
@@ -155,6 +155,14 @@ func pathState(v *meta.View, f id.Folder, x meta.Version) *api.PathState {
 		out.Target, out.TargetB64 = api.EncodePath(e.Target)
 	}
 	return out
+}
+
+// idText returns the ID by which clients name an entry. The root has none.
+func idText(i entry.ID) string {
+	if i == entry.Root {
+		return ""
+	}
+	return i.String()
 }
 
 // diffSide is one side of a diff. Revision 0 is the empty folder.

@@ -74,6 +74,9 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 		List: []api.ListEntry{},
 	}
 	page.Path, page.PathB64 = api.EncodePath(string(p))
+	if self.Entry.Kind == entry.Dir {
+		page.Directory = idText(self.ID)
+	}
 
 	query, err := search.Compile(r.Search)
 	if err != nil {

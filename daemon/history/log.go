@@ -442,7 +442,7 @@ func (s *reader) logVersion(v *meta.View, c meta.Commit, x, before meta.Version)
 	}
 	out := &api.LogVersion{
 		Revision: revisions.PublicNumber(v.In(c.Folder), x.Revision), Save: s.saveOf(v, c), Time: c.Time,
-		Node:   s.source.nodeName(c.Node),
+		Node: s.source.nodeName(c.Node), ID: idText(x.ID),
 		Action: revisions.Action(before.Entry, x.Entry, x.From), Kind: x.Entry.Kind.String(), Size: x.Entry.Size,
 		Mode: fmt.Sprintf("%04o", x.Entry.Mode), Provisional: v.IsProvisional(x),
 	}

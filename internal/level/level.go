@@ -21,6 +21,8 @@ const (
 	MachineTitles Level = 25
 	// Moves links the revisions of a move between folders, and lets its undo withdraw what it added.
 	Moves Level = 25
+	// Keys lets a machine give its own commits the key of a request, so that a repeat has no effect.
+	Keys Level = 25
 
 	// Latest is the highest level that has been defined.
 	Latest = Aside

@@ -88,6 +88,8 @@ type CommitCmd struct {
 	Undoes id.Revision
 	// Move links the commit to a move between folders.
 	Move Move
+	// Key, if not zero, decides the commit's ID. The state machine then records that as for a Portable commit.
+	Key Key
 	// KeepLastEdit is described at rules.Commit. Commits from before rules version 16 lack it.
 	KeepLastEdit bool
 	// Renew makes an accepted commit also do what PersonRenew does. Because both happen in one log entry, no machine
@@ -149,6 +151,8 @@ type wireCommit struct {
 	Author     []byte `codec:"w,omitempty"`
 	Signature  []byte `codec:"s,omitempty"`
 	AuthorName string `codec:"n,omitempty"`
+
+	Key []byte `codec:"y,omitempty"`
 }
 
 func toWireCommit(c CommitCmd) *wireCommit {
@@ -156,7 +160,7 @@ func toWireCommit(c CommitCmd) *wireCommit {
 		Folder: wire.PutFixed(c.Folder), Origin: uint8(c.Origin), Message: wire.BytesOrNil(c.Message),
 		Changes: encodeChanges(c.Changes), Acked: uint64(c.Acked), Undoes: uint64(c.Undoes),
 		KeepLastEdit: c.KeepLastEdit, Portable: c.Portable, Author: wire.PutFixed(c.Author), Signature: c.Signature,
-		AuthorName: c.AuthorName, Renew: c.Renew,
+		AuthorName: c.AuthorName, Renew: c.Renew, Key: wire.PutFixed(c.Key),
 	}
 }
 
@@ -169,6 +173,9 @@ func fromWireCommit(w *wireCommit) (c CommitCmd, err error) {
 	c.Signature = wire.BytesOrNil(string(w.Signature))
 	c.AuthorName = w.AuthorName
 	if c.Author, err = wire.GetFixed[id.Node](w.Author); err != nil {
+		return c, err
+	}
+	if c.Key, err = wire.GetFixed[Key](w.Key); err != nil {
 		return c, err
 	}
 	if c.Changes, err = decodeChanges(w.Changes); err != nil {

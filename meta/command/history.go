@@ -42,6 +42,8 @@ type RollbackCmd struct {
 	// Reopen makes the command reopen each resolved conflict whose copy it puts back. Always set it:
 	// it is false only so that entries from before rules version 15 keep their effect.
 	Reopen bool
+	// Key is as in a CommitCmd.
+	Key Key
 }
 
 func (RollbackCmd) isCommand() {}
@@ -54,12 +56,14 @@ type wireRollback struct {
 	Message    []byte   `codec:"m,omitempty"`
 	Undelete   [][]byte `codec:"u,omitempty"`
 	Reopen     bool     `codec:"r,omitempty"`
+	Key        []byte   `codec:"y,omitempty"`
 }
 
 func toWireRollback(c RollbackCmd) *wireRollback {
 	w := &wireRollback{
 		Folder: wire.PutFixed(c.Folder), Path: wire.BytesOrNil(c.Path), Message: wire.BytesOrNil(c.Message),
 		Target: uint64(c.Target), TargetHash: wire.PutFixed(c.TargetHash), Reopen: c.Reopen,
+		Key: wire.PutFixed(c.Key),
 	}
 	for _, p := range c.Undelete {
 		w.Undelete = append(w.Undelete, []byte(p))
@@ -70,6 +74,9 @@ func toWireRollback(c RollbackCmd) *wireRollback {
 func fromWireRollback(w *wireRollback) (c RollbackCmd, err error) {
 	c = RollbackCmd{Path: id.Path(w.Path), Target: id.Revision(w.Target), Message: string(w.Message), Reopen: w.Reopen}
 	if c.Folder, err = wire.GetFixed[id.Folder](w.Folder); err != nil {
+		return c, err
+	}
+	if c.Key, err = wire.GetFixed[Key](w.Key); err != nil {
 		return c, err
 	}
 	for _, p := range w.Undelete {

@@ -15,6 +15,17 @@ var additions = []addition{
 	{level.Aside, setsAside},
 	{level.PersonalNames, usesPersonalNames},
 	{level.MachineTitles, hasMachineTitle},
+	{level.Keys, hasKey},
+}
+
+func hasKey(c Command) bool {
+	switch c := c.(type) {
+	case CommitCmd:
+		return !c.Key.IsZero()
+	case RollbackCmd:
+		return !c.Key.IsZero()
+	}
+	return false
 }
 
 func setsAside(c Command) bool {

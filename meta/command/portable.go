@@ -26,7 +26,11 @@ type CommitID [16]byte
 func (c CommitID) IsZero() bool { return c == CommitID{} }
 
 // ID returns a hash of the commit's folder, origin, message, changes in their order, and KeepLastEdit.
+// If the commit has a Key, that alone decides.
 func (cmd CommitCmd) ID() CommitID {
+	if !cmd.Key.IsZero() {
+		return cmd.Key.CommitID()
+	}
 	digest := cmd.digest()
 	return CommitID(digest[:len(CommitID{})])
 }
@@ -50,6 +54,9 @@ func (cmd CommitCmd) digest() id.Digest {
 	}
 	if cmd.KeepLastEdit {
 		_, _ = h.Write([]byte{1}) // No change is as short.
+	}
+	if !cmd.Key.IsZero() { // A carrier must not be able to change the ID.
+		_, _ = h.Write(cmd.Key[:])
 	}
 	return id.Digest(h.Sum(b[:0]))
 }

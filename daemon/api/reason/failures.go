@@ -42,6 +42,8 @@ var (
 	RollbackPreviewStale = define("rollback_preview_stale", Message{
 		Advice: "nothing was rolled back; preview the rollback again",
 	})
+	// AlreadyDone answers the repeat of a request whose first answer can no longer be found.
+	AlreadyDone  = define("already_done", Message{Text: "this change has been made already"})
 	NotDeleted   = define("not_deleted", Message{})
 	UndoTooLarge = define("undo_too_large", Message{Advice: "undo one subdirectory at a time"})
 )

@@ -22,6 +22,9 @@ const spareSlots = 8
 // the chunk store itself. The save is subject to the same limits and refusals as a guest's. Several can be in progress
 // for one share.
 type StoredSave struct {
+	// Key may be set before Propose. The save then has no effect if the share has made one with that key.
+	Key command.Key
+
 	receiver *Receiver
 	guest    *guest
 	share    meta.Share
@@ -85,7 +88,10 @@ func (s *StoredSave) Propose(ctx context.Context, changes []entry.Change, charge
 	r := s.receiver
 	cmd := command.GuestCommitCmd{Share: s.share.ID, Guest: s.share.Guest, Changes: changes, Charge: charge}
 	cmd.PersonalNames = s.share.Kind == command.SharePerson && r.Level() >= level.PersonalNames
-	rand.Read(cmd.Save[:])                         // never fails: crypto/rand aborts the process instead
+	cmd.Save = s.Key
+	if s.Key.IsZero() {
+		rand.Read(cmd.Save[:]) // never fails: crypto/rand aborts the process instead
+	}
 	if _, err := command.Encode(cmd); err != nil { // The command is too large for the log.
 		return nil, refuse(protocol.Invalid)
 	}

@@ -34,6 +34,10 @@ func (a *Access) Change(ctx context.Context, c api.DriveChange, data io.Reader) 
 	}
 	var existing *api.DriveEntry
 	err := a.look(func(s *sight) (err error) {
+		// The first request may have taken away the paths that the checks need.
+		if existing, err = s.firstAnswer(c.Key); err != nil || existing != nil {
+			return err
+		}
 		if err := s.checkChange(c); err != nil || !s.share.UploadOnly {
 			return err
 		}
@@ -60,6 +64,16 @@ func (a *Access) Change(ctx context.Context, c api.DriveChange, data io.Reader) 
 		return api.DriveEntry{}, errNotOwn
 	}
 	return saved, err
+}
+
+// firstAnswer returns the result of the share's change that had a key, or nil if there was none.
+func (s *sight) firstAnswer(key string) (*api.DriveEntry, error) {
+	commit := s.share.CommitID(command.KeyOf(s.share.Guest, key))
+	first, err := drive.FirstAnswer(s.view.In(s.share.Folder), s.tree, commit)
+	if first.Revision == 0 {
+		return nil, err
+	}
+	return &first, err
 }
 
 // checkChange refuses a change by its paths alone.
@@ -140,7 +154,7 @@ func (a *Access) commit(ctx context.Context, c api.DriveChange, data io.Reader) 
 	}
 	defer release()
 
-	to := &committer{access: a, base: c.Base}
+	to := &committer{access: a, base: c.Base, key: command.KeyOf(a.share.Guest, c.Key)}
 	err = a.look(func(s *sight) error {
 		to.share = s.share
 		to.paths = s.paths()
@@ -164,6 +178,10 @@ func (a *Access) commit(ctx context.Context, c api.DriveChange, data io.Reader) 
 	to.body = body
 	saved, err := a.shares.opts.Writer.ChangeWith(ctx, a.share.Folder, to.inFolder(c), body, to)
 	if err == nil {
+		if saved.Revision != 0 && to.save.Revision() == 0 { // A repeat has overlapped the first request, and is not charged.
+			to.save.Abandon(body.size, to.proposed)
+			return saved, nil
+		}
 		saved.Revision = uint64(to.save.Revision())
 		return saved, nil
 	}
@@ -263,6 +281,7 @@ type committer struct {
 	access   *Access
 	share    meta.Share // as at the start
 	paths    meta.GuestPaths
+	key      command.Key // may be zero
 	save     *transfer.StoredSave
 	body     *upload
 	proposed int // the number of changes
@@ -280,8 +299,12 @@ func (c *committer) begin(ctx context.Context) (err error) {
 	if c.save, err = c.access.shares.opts.Receiver.Begin(ctx, c.share); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
+	c.save.Key = c.key
 	return nil
 }
+
+// CommitID implements drive.Committer.
+func (c *committer) CommitID() command.CommitID { return c.share.CommitID(c.key) }
 
 // inFolder returns a change with the paths that the drive needs.
 func (c *committer) inFolder(change api.DriveChange) api.DriveChange {

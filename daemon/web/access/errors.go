@@ -112,6 +112,7 @@ var sessionErrors = map[reason.Code]*publicError{
 	reason.PathIsGone.Code():           errPathGone,
 	reason.PathHadOtherName.Code():     {http.StatusNotFound, "This file or folder had another name at that time."},
 	reason.AmbiguousTime.Code():        {http.StatusBadRequest, "Several versions match this time. Choose one of them."},
+	reason.AlreadyDone.Code():          {http.StatusConflict, "This change has been made already."},
 	reason.NotDeleted.Code():           {http.StatusConflict, "This file is not deleted."},
 	reason.RollbackPreviewStale.Code(): {http.StatusConflict, "The files have changed since your preview. Try again."},
 	reason.RollbackRenamed.Code():      {http.StatusConflict, "The folder has been renamed since. Undo that first."},

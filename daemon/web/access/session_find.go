@@ -133,6 +133,7 @@ func (s *sight) describeHit(hit search.Hit) (found api.Found, ok bool, _ error) 
 	}
 	found.Folder = s.access.folder
 	found.Path, found.PathB64 = api.EncodePath(string(path.Rebase(s.tree.Path(s.root.ID), "")))
+	found.ID = hit.ID.String()
 	found.Kind = hit.Kind.String()
 	found.Size = hit.Size
 	found.MTime = new(s.describe(hit.Record).ModTime)

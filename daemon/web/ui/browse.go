@@ -13,7 +13,7 @@ import (
 
 const (
 	// maxListingBytes limits the memory for sorting a listing. It is enough for about 250,000 short names.
-	maxListingBytes = 60 << 20
+	maxListingBytes = 72 << 20
 	// maxCheapEntries is the size up to which a page may ask for a listing again after each change.
 	maxCheapEntries = 10_000
 	// listingLifetime is how long a large listing is remembered for its other pages.
@@ -216,7 +216,7 @@ func (h filesAPI) browse(ctx context.Context, r browseRequest) (browseResponse, 
 		}
 		defer release()
 	}
-	res := browseResponse{Revision: first.Revision, Notice: first.Notice, Images: []int{}}
+	res := browseResponse{Revision: first.Revision, Directory: first.Directory, Notice: first.Notice, Images: []int{}}
 	found, err := h.listings.sorted(ctx, request, first, order{cmp.Or(r.Sort, "name"), r.Descending, !r.Deleted})
 	if err != nil {
 		return browseResponse{}, err

@@ -44,7 +44,7 @@ func (h filesAPI) change(ctx context.Context, r changeRequest) (res changeRespon
 	removes := r.Action == api.DriveRemove
 	change := api.DriveChange{
 		Folder: r.Folder, Action: r.Action, Path: r.Path, From: r.From, Size: int64(len(r.Text)),
-		Exclusive: !removes, Recursive: removes,
+		Exclusive: !removes, Recursive: removes, Key: r.Key,
 	}
 	isEdit := r.Action == api.DriveSave && r.Base != ""
 	if isEdit {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/history/search"
 	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 )
@@ -21,18 +20,23 @@ func (c caller) list(ctx context.Context, r api.ListRequest) (api.ListPage, erro
 	if !c.lacksHistory || !isCurrent {
 		return api.OpList.Call(ctx, c.Node, r)
 	}
-	found, err := api.OpDriveList.Call(ctx, c.Node, api.DriveListRequest{
-		DriveTree: api.DriveTree{Folder: r.Target.Folder}, Path: r.Target.Rel,
-		After: api.RawPath(r.Cursor), Limit: r.Limit,
-	})
+	tree := api.DriveTree{Folder: r.Target.Folder}
 	page := api.ListPage{Folder: r.Target.Folder}
 	page.Path, page.PathB64 = api.EncodePath(string(r.Target.Rel))
-	if api.DriveCode(err) == reason.DriveNotDirectory.Code() { // As in history, a file lists itself.
-		request := api.DriveStatRequest{DriveTree: api.DriveTree{Folder: r.Target.Folder}, Path: r.Target.Rel}
-		file, err := api.OpDriveStat.Call(ctx, c.Node, request)
-		page.List = []api.ListEntry{listEntryOf(string(r.Target.Rel), file)}
+	self, err := api.OpDriveStat.Call(ctx, c.Node, api.DriveStatRequest{DriveTree: tree, Path: r.Target.Rel})
+	if err != nil {
 		return page, err
 	}
+	if self.Kind != api.DriveDirectory { // As in history, a file lists itself.
+		page.List = []api.ListEntry{listEntryOf(string(r.Target.Rel), self)}
+		return page, nil
+	}
+	if r.Target.Rel != "" {
+		page.Directory = self.ID
+	}
+	found, err := api.OpDriveList.Call(ctx, c.Node, api.DriveListRequest{
+		DriveTree: tree, Path: r.Target.Rel, After: api.RawPath(r.Cursor), Limit: r.Limit,
+	})
 	if err != nil {
 		return page, err
 	}
@@ -53,7 +57,7 @@ func (c caller) list(ctx context.Context, r api.ListRequest) (api.ListPage, erro
 
 func listEntryOf(p string, e api.DriveEntry) api.ListEntry {
 	var listed api.ListEntry
-	listed.PathState = api.PathState{Kind: string(e.Kind), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode)}
+	listed.PathState = api.PathState{ID: e.ID, Kind: string(e.Kind), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode)}
 	listed.Path, listed.PathB64 = api.EncodePath(p)
 	if !e.ModTime.IsZero() {
 		listed.MTime = new(e.ModTime)
@@ -86,9 +90,9 @@ func (c caller) listRest(
 
 // listedEntry is an entry with what is needed to sort it. It takes less than half the memory of an api.ListEntry.
 type listedEntry struct {
-	Path, Content string
-	Size          int64
-	MTime         *time.Time
+	ID, Path, Content string
+	Size              int64
+	MTime             *time.Time
 	// rest has the other fields. It is shared with entries that agree in them.
 	rest *api.ListEntry
 
@@ -99,10 +103,11 @@ type listedEntry struct {
 }
 
 // The approximate bytes in memory, apart from paths and extended attributes.
-const listedEntryBytes, restBytes = 200, 500
+const listedEntryBytes, restBytes = 250, 500
 
 func (e *listedEntry) whole() api.ListEntry {
 	whole := *e.rest
+	whole.ID = e.ID
 	whole.Path = e.Path
 	whole.Content = e.Content
 	whole.Size = e.Size
@@ -150,7 +155,7 @@ func readListing(ctx context.Context, r api.ListRequest, first api.ListPage) (*l
 		}
 		hasImageName := thumbnail.IsMedia(e.Path)
 		listed := &listedEntry{
-			Path: e.Path, Content: e.Content, Size: e.Size, MTime: e.MTime, rest: rest,
+			ID: e.ID, Path: e.Path, Content: e.Content, Size: e.Size, MTime: e.MTime, rest: rest,
 			key:   naturalKey(strings.TrimPrefix(e.Path, first.Path)),
 			isDir: e.Kind == "directory", isImage: hasImageName && e.Kind == "file" && !e.Purged,
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -39,6 +40,19 @@ func (l *Lane) HoldAppends() (release func()) {
 // Append queues changes as a portable commit in a folder's lane. The save stays queued until history has it,
 // or the folder is destroyed. It is durable after the next local.DB.Sync.
 func (p *Proposer) Append(folder id.Folder, message string, changes []entry.Change) error {
+	return p.AppendWithKey(folder, message, command.Key{}, changes)
+}
+
+// Key returns the key for a request to this machine, or zero if text is empty or the cluster's level has no keys.
+func (p *Proposer) Key(text string) command.Key {
+	if text == "" || p.Level() < level.Keys {
+		return command.Key{}
+	}
+	return command.KeyOf(p.opts.Self, text)
+}
+
+// AppendWithKey is like Append for a request, whose key may be zero. The queue must not have that key yet.
+func (p *Proposer) AppendWithKey(folder id.Folder, message string, key command.Key, changes []entry.Change) error {
 	l, err := p.lane(folder)
 	if err != nil {
 		return err
@@ -48,7 +62,7 @@ func (p *Proposer) Append(folder id.Folder, message string, changes []entry.Chan
 	defer tx.Abort()
 	cmd := command.CommitCmd{
 		Folder: folder, Origin: command.OriginEdit, Message: message, Changes: changes,
-		KeepLastEdit: true, Portable: true, Acked: l.last,
+		KeepLastEdit: true, Portable: true, Acked: l.last, Key: key,
 	}
 	oldest, found, err := l.firstQueued(l.acked + 1)
 	if err != nil {
