@@ -152,6 +152,7 @@ func (n *node) api() api.Handlers {
 	api.OpDeviceRemove.Handle(h, shares.RemoveDevice)
 	api.OpDevices.Handle(h, shares.Devices)
 	api.OpShares.Handle(h, shares.List)
+	api.OpShareAudience.Handle(h, shares.Audience)
 
 	api.OpPublicPlan.Handle(h, n.public.Plan)
 	api.OpPublicOn.Handle(h, site.Publishing(publisher, n.public.On))

@@ -112,6 +112,7 @@ var ownFolderProbes = []probe{
 	apiProbe("share/link", onlyOwner, `{"target": {"folder": "$folder", "rel": "dir"}}`),
 	apiProbe("share/link", onlyOwner, `{"target": {"folder": "$folder", "rel": "dir"}, "dry_run": true}`),
 	apiProbe("share/link", onlyOwner, `{"target": {"folder": "$folder", "rel": "dir"}, "upload_only": true}`),
+	apiProbe("share/audience", onlyOwner, `{"folder": "$folder"}`),
 	apiProbe("shares", onlyOwner, `{"folder": "$folder"}`),
 	apiProbe("shares", anyPerson, `{}`),
 	apiProbe("share/set", onlyOwner, `{"folder": "$folder", "name": "$link", "resume": true}`),

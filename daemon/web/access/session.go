@@ -275,6 +275,7 @@ func (s *Session) operations() api.Handlers {
 	links := linkOperations{session: s, admin: s.shares.handlers.Admin}
 	api.OpShareLink.Handle(h, links.add)
 	api.OpShares.Handle(h, links.list)
+	api.OpShareAudience.Handle(h, links.audience)
 	api.OpShareRemove.Handle(h, links.remove)
 	if s.kind != command.ShareBrowser {
 		return h

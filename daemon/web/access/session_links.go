@@ -17,6 +17,7 @@ type Admin interface {
 	Pair(ctx context.Context, code string) (secret, name string, err error)
 	DeviceLink(ctx context.Context, maker, by meta.Share, r api.ShareLinkRequest) (api.ShareLink, error)
 	LinksOf(makers []command.ShareID) (api.Shares, error)
+	Audience(ctx context.Context, r api.AudienceRequest) (api.DirectoryAudience, error)
 	ChangeOwn(ctx context.Context, by meta.Share, cmd command.ShareCmd) ([]api.SiteWarning, error)
 	OwnDevices(by meta.Share) (api.Devices, error)
 	AddOwnDevice(ctx context.Context, by meta.Share, r api.DeviceAddRequest) (api.Pairing, error)
@@ -25,7 +26,8 @@ type Admin interface {
 	RenameMount(ctx context.Context, by meta.Share, share command.ShareID, name string) error
 }
 
-// linkOperations has a device's handlers for its own links, or its person's. It learns nothing of other shares.
+// linkOperations has a device's handlers for its own links, or its person's. Of other shares it learns only whether
+// any shows a directory.
 type linkOperations struct {
 	session *Session
 	admin   func() Admin
@@ -81,6 +83,21 @@ func withoutAdvice(serving api.Serving) api.Serving {
 		out.Warnings = append(out.Warnings, api.SiteWarning{Cause: reason.New(warning.Cause.Code), Message: message})
 	}
 	return out
+}
+
+func (o linkOperations) audience(ctx context.Context, r api.AudienceRequest) (api.DirectoryAudience, error) {
+	a, err := o.session.Access(r.Folder)
+	if err != nil {
+		return api.DirectoryAudience{}, err
+	}
+	if !a.share.Write { // Only those who can add files need to know.
+		return api.DirectoryAudience{}, pathError(reason.DriveReadOnly, "")
+	}
+	audience, err := o.admin().Audience(ctx, api.AudienceRequest{Folder: a.folder, Directory: r.Directory})
+	if ended := a.newGuard().check(); ended != nil { // See guarded.
+		return api.DirectoryAudience{}, ended
+	}
+	return audience, err
 }
 
 func (o linkOperations) list(_ context.Context, r api.SharesRequest) (api.Shares, error) {

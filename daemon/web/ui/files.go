@@ -64,6 +64,8 @@ func (h filesAPI) adapters() map[*api.Operation]adapter {
 		api.OpShares.Operation:      forward,
 		api.OpShareRemove.Operation: forward,
 
+		api.OpShareAudience.Operation: forward,
+
 		// On the public site, only a person's browser gets an answer to these.
 		api.OpDevices.Operation:      forward,
 		api.OpDeviceAdd.Operation:    forward,

@@ -156,7 +156,7 @@ func statusOf(c net.Conn, method, target, host, token string) int {
 
 // filesOperations lists what the public site offers to those who have a secret for it.
 var filesOperations = strings.Fields(`browse change compare find link log login pair qr recent rollback session
-	share/link share/rm shares show taken thumbnail undelete undo upload-check uploads/ zip-link
+	share/audience share/link share/rm shares show taken thumbnail undelete undo upload-check uploads/ zip-link
 	alerts/dismiss connect/approve connect/show device/add device/rm devices share/set photos/days photos/list`)
 
 // Keep this test in step with the table in docs/design/security.md.
