@@ -91,6 +91,13 @@ var ownFolderProbes = []probe{
 	{"content/{ticket}", onlyOwner, func(p prober) httpAnswer { return p.api("GET", "content/"+p.contentTicket, "") }},
 	{"zip/{ticket}", onlyOwner, func(p prober) httpAnswer { return p.api("GET", "zip/"+p.zipTicket, "") }},
 
+	apiProbe("conflicts", onlyOwner, `{"folder": "$folder"}`),
+	apiProbe("conflicts", anyPerson, `{}`),
+	apiProbe("conflicts/show", onlyOwner, `{"folder": "$folder", "number": 1}`),
+	apiProbe("conflicts/draft", onlyOwner, `{"folder": "$folder", "number": 1}`),
+	apiProbe("conflicts/merge", onlyOwner, `{"folder": "$folder", "number": 1, "if_unchanged_since": 100, "text": "x"}`),
+	apiProbe("conflicts/resolve", onlyOwner, `{"folder": "$folder", "number": 2, "if_unchanged_since": 100, "keep": "other"}`),
+
 	apiProbe("upload-check", onlyOwner, `{"folder": "$folder", "paths": ["dir/text"]}`),
 	{"uploads/", onlyOwner, prober.beginUpload},
 	{"uploads/", onlyOwner, func(p prober) httpAnswer { return p.api("HEAD", "uploads/"+p.upload, "", tusVersion) }},
@@ -247,6 +254,9 @@ func seedOwnFolder(f *appFixture) prober {
 	owner.want(201, "PUT", "dir/photo.jpg", string(testphoto.JPEG(8, 8)))
 	owner.want(201, "PUT", "dir/deleted", "secret content")
 	owner.want(204, "DELETE", "dir/deleted", "")
+	for _, name := range []string{"dir/secret-name-1.txt", "dir/secret-name-2.txt"} {
+		owner.makeConflict(owner, name, "secret content", "secret content 1", "secret content 2")
+	}
 	owner.linkName = owner.field("name", "share/link", `{"target": {"folder": "$folder"}, "name": "secret link"}`)
 	owner = owner.withTickets()
 	owner.owner = &owner

@@ -166,7 +166,7 @@ func TestSessionOperationsArePinned(t *testing.T) {
 	const both = "drive/change drive/list drive/photo drive/read drive/stat find "
 	for want, c := range map[string]sessionUser{
 		both + "undo": f.browser(api.ShareAddRequest{Name: "Sam Müller", Write: true}),
-		both + "list log photos/days photos/list recent rollback share/audience share/link share/rm shares show undelete undo": f.device("phone", true),
+		"conflicts conflicts/resolve conflicts/show " + both + "list log photos/days photos/list recent rollback share/audience share/link share/rm shares show undelete undo": f.device("phone", true),
 	} {
 		var offered []string
 		for _, op := range api.Operations() {

@@ -102,7 +102,7 @@ func accessOptions(
 	return access.Options{
 		Machine: stores.machine, Reader: hist.reader, Writer: hist.writer, Receiver: receiver,
 		Now: consensus.quorum.LeaderTime, CheckInformed: guests.CheckInformed, Touch: guests.Touch, Apps: apps,
-		History: hist.history.CommittedOnly(), Rewind: hist.rewind, Photos: hist.photos,
+		History: hist.history.CommittedOnly(), Rewind: hist.rewind, Conflicts: hist.conflicts, Photos: hist.photos,
 		Alerts: consensus.alerts, LastContact: guests.LastContact, Log: env.log,
 		HasLeader: func() bool { return !consensus.quorum.Leader().IsZero() },
 		Spool:     spool.Dir{Path: env.spoolDir(), Reserve: env.settings.Reserve, Cache: storage.collector},

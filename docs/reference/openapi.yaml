@@ -323,6 +323,15 @@ components:
           format: int64
           type: integer
       type: object
+    AudienceRequest:
+      additionalProperties: false
+      properties:
+        directory:
+          type: string
+          x-omitempty: true
+        folder:
+          type: string
+      type: object
     Autostart:
       additionalProperties: false
       properties:
@@ -1307,7 +1316,7 @@ components:
         conflict:
           $ref: "#/components/schemas/ConflictDetail"
         current_author:
-          description: A machine's name, or "this machine".
+          description: A person with their device, a machine's name, or "this machine".
           type: string
         has_base:
           type: boolean
@@ -1657,6 +1666,16 @@ components:
           format: int64
           minimum: 0
           type: integer
+      type: object
+    DirectoryAudience:
+      additionalProperties: false
+      properties:
+        link:
+          type: boolean
+        login:
+          type: boolean
+        others:
+          type: boolean
       type: object
     DirectoryRequest:
       additionalProperties: false
@@ -3489,6 +3508,9 @@ components:
     ListPage:
       additionalProperties: false
       properties:
+        directory:
+          type: string
+          x-omitempty: true
         folder:
           type: string
         list:
@@ -6259,14 +6281,14 @@ components:
     SessionProblem:
       additionalProperties: false
       properties:
+        conflict:
+          description: The id of a conflict, if the problem is one.
+          type: string
+          x-omitempty: true
         hint:
           type: string
         message:
           type: string
-        search:
-          description: A query for find, if the problem concerns only some files.
-          type: string
-          x-omitempty: true
       type: object
     SessionResponse:
       additionalProperties: false
@@ -10190,6 +10212,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Create a single-use invitation to one folder, or a WebDAV login
+  /api/v1/share/audience:
+    post:
+      operationId: share-audience
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/AudienceRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DirectoryAudience"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Find out who can see what is put into a directory
   /api/v1/share/link:
     post:
       operationId: share-link

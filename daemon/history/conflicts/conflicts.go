@@ -2,6 +2,7 @@
 //
 // A resolution is a command based on the revision at which the user saw the conflict, so it cannot overwrite
 // what another machine has changed since. A guest, or a member without a quorum, edits the local files instead.
+// A device or a person saves the same edits as ordinary changes; see [Shared].
 package conflicts
 
 import (
@@ -230,7 +231,18 @@ func (s *Service) Show(_ context.Context, r api.ConflictRequest) (d api.Conflict
 	if err != nil {
 		return d, err
 	}
-	sides, err := v.In(x.Folder).Sides(x)
+	if d, err = s.detail(folder, f.Name, x); err != nil {
+		return d, err
+	}
+	d.ThisMachine = s.members.Name(s.self)
+	d.Titles = s.members.Titles()
+	s.lastShown.set(conflictKey{f.ID, x.Number}, d.Revision)
+	return d, nil
+}
+
+// detail describes x and its versions. name is that of the folder.
+func (s *Service) detail(folder *meta.FolderView, name string, x meta.Conflict) (d api.ConflictDetail, _ error) {
+	sides, err := folder.Sides(x)
 	if err != nil {
 		return d, err
 	}
@@ -240,17 +252,14 @@ func (s *Service) Show(_ context.Context, r api.ConflictRequest) (d api.Conflict
 	}
 	// A committed revision stays valid when the quorum returns, so a queued one is used only if a side needs it.
 	shown := max(revisions.CommittedUpTo(folder, head.Revision), sides.Current.Revision, sides.Other.Revision)
-	d = api.ConflictDetail{Conflict: s.describe(f.Name, x)}
+	d = api.ConflictDetail{Conflict: s.describe(name, x)}
 	d.Revision = revisions.PublicNumber(folder, shown)
 	d.Resolved = revisions.PublicNumber(folder, x.ResolvedAt)
-	d.ThisMachine = s.members.Name(s.self)
-	d.Titles = s.members.Titles()
 	for to, y := range map[**api.ConflictSide]meta.Version{&d.Base: sides.Base, &d.Current: sides.Current, &d.Other: sides.Other} {
 		if *to, err = s.conflictSide(folder, x, y); err != nil {
 			return d, err
 		}
 	}
-	s.lastShown.set(conflictKey{f.ID, x.Number}, d.Revision)
 	return d, nil
 }
 

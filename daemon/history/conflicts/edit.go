@@ -2,6 +2,7 @@ package conflicts
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -91,6 +92,8 @@ func (s *Service) saveEdits(ctx context.Context, f meta.Folder, e *folder.Engine
 // editPlan is a resolution in terms of files.
 type editPlan struct {
 	edits []folder.Edit
+	// edited has, for each edit, the entry that it replaces.
+	edited []entry.ID
 	// moveTo, if set, is where the copy at moveFrom goes after the edits.
 	moveFrom, moveTo id.Path
 }
@@ -113,6 +116,7 @@ func (p *editPlan) replace(t *history.Tree, at id.Path, old meta.Version, value 
 		return
 	}
 	p.edits = append(p.edits, folder.Edit{Path: at, Old: old.Entry, New: value})
+	p.edited = append(p.edited, old.ID)
 	if old.Entry.Kind == entry.Dir {
 		p.removeChildren(t, at, old.ID)
 	}
@@ -122,6 +126,7 @@ func (p *editPlan) removeChildren(t *history.Tree, at id.Path, dir entry.ID) {
 	for _, child := range slices.Collect(t.Children(dir)) {
 		x := t.Head(child)
 		p.edits = append(p.edits, folder.Edit{Path: at.Join(x.Name), Old: x.Entry})
+		p.edited = append(p.edited, child)
 		if x.Kind == entry.Dir {
 			p.removeChildren(t, at.Join(x.Name), child)
 		}
@@ -150,23 +155,36 @@ func (s *Service) planEdits(f meta.Folder, r api.ResolveRequest, cmd command.Res
 	if err != nil {
 		return nil, err
 	}
-	current, other := sides.Current, sides.Other
-	hasCopy := !x.Hidden && x.CopyPath != ""
-	keepsOther := cmd.Keep == command.KeepLoser || cmd.Keep == command.KeepBoth
-	refuse := func(why string) error {
-		return api.Failf("resolve %s: %s", r.ID(), why).WithActions(r.ShowAction())
+	if f.IsMirror() && !hasCopy(x) {
+		return nil, api.Failf("resolve %s: only the owner can resolve a conflict that has no copy", r.ID())
 	}
-	switch {
-	case !hasCopy && f.IsMirror():
-		const message = "resolve %s: only the owner can resolve a conflict that has no copy"
-		return nil, api.Failf(message, r.ID())
-	case keepsOther && other.Purged:
-		return nil, refuse("the other version was purged; keep the current one")
-	case isInside(x.CopyPath, x.Path), isInside(x.Path, x.CopyPath):
-		return nil, refuse("one side is inside the other; move it out and try again")
+	plan, err := planFor(folder.Entries(), x, sides, cmd)
+	if errors.Is(err, ErrImpossible) {
+		return nil, api.Failf("resolve %s: %v", r.ID(), err).WithActions(r.ShowAction())
+	}
+	return plan, err
+}
+
+// hasCopy reports whether the other version of x is a file or a directory in the folder.
+func hasCopy(x meta.Conflict) bool { return !x.Hidden && x.CopyPath != "" }
+
+// impossible is an ErrImpossible that says why.
+type impossible string
+
+func (e impossible) Error() string        { return string(e) }
+func (e impossible) Is(target error) bool { return target == ErrImpossible }
+
+// planFor translates cmd into changes to the files of t, in which x is open.
+func planFor(t *history.Tree, x meta.Conflict, sides meta.Sides, cmd command.ResolveCmd) (*editPlan, error) {
+	current, other := sides.Current, sides.Other
+	keepsOther := cmd.Keep == command.KeepLoser || cmd.Keep == command.KeepBoth
+	if keepsOther && other.Purged {
+		return nil, impossible("the other version was purged; keep the current one")
+	}
+	if isInside(x.CopyPath, x.Path) || isInside(x.Path, x.CopyPath) {
+		return nil, impossible("one side is inside the other; move it out and try again")
 	}
 
-	t := folder.Entries()
 	plan := &editPlan{moveFrom: x.CopyPath}
 	switch {
 	case cmd.Keep == command.KeepBoth:
@@ -179,7 +197,7 @@ func (s *Service) planEdits(f meta.Folder, r api.ResolveRequest, cmd command.Res
 	case cmd.Keep == command.KeepWith:
 		plan.replace(t, x.Path, current, cmd.Entry)
 	}
-	if hasCopy && plan.moveTo == "" {
+	if hasCopy(x) && plan.moveTo == "" {
 		plan.replace(t, x.CopyPath, other, entry.Entry{})
 	}
 	return plan, t.Err()

@@ -1,7 +1,10 @@
 package rewind
 
 import (
+	"slices"
+
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -29,6 +32,33 @@ func (u undoSelector) setAside(p id.Path, r id.Revision) ([]pastChange, error) {
 	return b.changes, u.tree.Err()
 }
 
+// discarded returns the change that gives a file the content which a discarded conflict copy had in revision r. p is the
+// path of the file or of the copy. The result is empty if there is no such copy, or if p is the file and r has changed
+// that too, which then is what the user means to undo.
+func (u undoSelector) discarded(p id.Path, r id.Revision, hasChanged bool) ([]pastChange, error) {
+	if p == "" {
+		return nil, nil
+	}
+	all, err := revisions.Discarded(u.folderView, p)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(all, func(x meta.Version) bool { return x.Revision == r })
+	if i < 0 {
+		return nil, nil
+	}
+	if hasChanged && all[i].From == p {
+		return nil, nil
+	}
+	file, _, err := u.folderView.At(all[i].From, u.head)
+	if err != nil || file.ID == entry.Root {
+		return nil, err
+	}
+	b := asideChanges{u: u, revision: r, newID: workspace.NewIDs()}
+	b.addAt(all[i], u.tree.Head(file.ID).Location, u.head)
+	return b.changes, u.tree.Err()
+}
+
 // asideChanges collects the result of undoSelector.setAside.
 type asideChanges struct {
 	u        undoSelector
@@ -41,9 +71,14 @@ type asideChanges struct {
 
 // addFile adds the change that replaced x with what its path had at the revision seen.
 func (b *asideChanges) addFile(x meta.Version, seen id.Revision) {
+	kept := b.u.tree.At(x.ID, b.revision)
+	b.addAt(x, entry.Location{Parent: b.directory(x.From.Dir(), kept.Parent), Name: kept.Name}, seen)
+}
+
+// addAt is addFile for a path whose location is known.
+func (b *asideChanges) addAt(x meta.Version, at entry.Location, seen id.Revision) {
 	tree := b.u.tree
 	kept := tree.At(x.ID, b.revision)
-	at := entry.Location{Parent: b.directory(x.From.Dir(), kept.Parent), Name: kept.Name}
 	c := b.deletion(x.From, kept.At(at))
 	c.before.Purged = x.Purged
 	c.keptAt = x.Path

@@ -59,6 +59,9 @@ func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
 	if err != nil {
 		return nil, err
 	}
+	if discarded, err := u.discarded(p, r, len(changes) > 0); err != nil || len(discarded) > 0 {
+		return discarded, err
+	}
 	if len(changes) == 0 {
 		return nil, reason.Errorf(reason.NotInHistory(), "revision %s changed no files in %s",
 			revisions.Label(u.folderView, r), u.name(p)).

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -146,15 +147,16 @@ func (m *memory) takeTurn(ctx context.Context, action api.DriveAction) (release 
 	return func() { turns.Release(1) }, nil
 }
 
-// commit makes a change whose paths are relative to the share's root.
-func (a *Access) commit(ctx context.Context, c api.DriveChange, data io.Reader) (api.DriveEntry, error) {
+// commit makes a change whose paths are relative to the share's root. If that has an effect, the same revision makes
+// the changes in also.
+func (a *Access) commit(ctx context.Context, c api.DriveChange, data io.Reader, also ...entry.Change) (api.DriveEntry, error) {
 	release, err := a.memory.takeTurn(ctx, c.Action)
 	if err != nil {
 		return api.DriveEntry{}, err
 	}
 	defer release()
 
-	to := &committer{access: a, base: c.Base, key: command.KeyOf(a.share.Guest, c.Key)}
+	to := &committer{access: a, base: c.Base, also: also, key: command.KeyOf(a.share.Guest, c.Key)}
 	err = a.look(func(s *sight) error {
 		to.share = s.share
 		to.paths = s.paths()
@@ -288,6 +290,8 @@ type committer struct {
 	// root is the path of the share's root at the start.
 	root id.Path
 	base *api.DriveEntry // may be nil
+	// also has further changes for the drive's commit.
+	also []entry.Change
 	// room is the result of roomFor at the start.
 	room int64
 }
@@ -364,7 +368,7 @@ func (c *committer) Allow(v *meta.View, changes []entry.Change) error {
 		if err := c.checkInPlace(s); err != nil {
 			return err
 		}
-		return s.checkPlan(changes)
+		return s.checkPlan(slices.Concat(changes, c.also))
 	})
 }
 
@@ -414,7 +418,7 @@ func (s *sight) checkPlanned(change entry.Change) error {
 // Commit implements drive.Committer.
 func (c *committer) Commit(ctx context.Context, changes []entry.Change) (func(context.Context) error, error) {
 	c.body.release() // The commit charges it, and it must not count twice.
-	return c.propose(ctx, changes)
+	return c.propose(ctx, slices.Concat(changes, c.also))
 }
 
 func (c *committer) propose(ctx context.Context, changes []entry.Change) (func(context.Context) error, error) {

@@ -28,12 +28,12 @@ type Description struct {
 	Folders  []Folder  `json:"folders"`
 }
 
-// Problem is something that the user should know, in plain words. It names no machine, path or other folder.
+// Problem is something that the user should know, in plain words. It names no path on a machine, and no other folder.
 type Problem struct {
 	Message string `json:"message"`
 	Hint    string `json:"hint,omitempty"`
-	// Search is a query that finds the files concerned.
-	Search string `json:"search,omitempty"`
+	// Conflict is the api.Conflict.ID of the conflict that the problem is, if it is one.
+	Conflict string `json:"conflict,omitempty"`
 }
 
 // Folder is one folder of a session, with the rights to it.
@@ -139,26 +139,9 @@ func (s *sight) problems() []Problem {
 	if !s.share.Kind.SeesHistory() {
 		return nil
 	}
-	conflicts, err := s.view.In(s.share.Folder).OpenConflicts()
+	problems, err := s.conflictProblem()
 	s.tree.Fail(err)
-	if conflicts == 0 {
-		return nil
-	}
-	title := cmp.Or(s.access.title, s.access.folder)
-	subject := fmt.Sprintf("%d files in %s were", conflicts, title)
-	if conflicts == 1 {
-		subject = fmt.Sprintf("A file in %s was", title)
-	}
-	// Deleting the original is not offered, because that leaves the conflict open until the copy is renamed too.
-	hint := "Open both. Then delete the one with “conflict” in its name, or rename it if you want to keep it."
-	if !s.share.Write {
-		hint = "Someone who can change this folder has to choose between them."
-	}
-	return []Problem{{
-		Message: subject + " changed in two places at once. Both versions are kept.",
-		Hint:    hint,
-		Search:  "conflict",
-	}}
+	return problems
 }
 
 // problemsIn puts those of a machine's problems into words that concern folders. It uses none of their data.

@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/history/conflicts"
 	"github.com/lockstep-sync/lockstep/daemon/home/spool"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -129,6 +130,13 @@ var sessionErrors = map[reason.Code]*publicError{
 	},
 }
 
+// conflictErrors has the words for the failures of a conflicts.Shared.
+var conflictErrors = map[error]*publicError{
+	conflicts.ErrNotOpen:    {http.StatusNotFound, "This conflict has already been resolved."},
+	conflicts.ErrChanged:    {http.StatusConflict, "One of the versions has changed since you compared them. Look at them again."},
+	conflicts.ErrImpossible: {http.StatusConflict, "This conflict cannot be resolved in this way. Choose another."},
+}
+
 // forClient returns an error that keeps nothing of err but its public text, and its code if that is a known one.
 func forClient(err error) error {
 	shown := public(err)
@@ -181,6 +189,11 @@ func public(err error) *publicError {
 	}
 	if e, ok := errors.AsType[*publicError](err); ok {
 		return e
+	}
+	for cause, e := range conflictErrors {
+		if errors.Is(err, cause) {
+			return e
+		}
 	}
 	if e := driveErrors[codeOf(err)]; e != nil {
 		return e

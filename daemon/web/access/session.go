@@ -272,6 +272,10 @@ func (s *Session) operations() api.Handlers {
 	api.OpUndo.Handle(h, past.undo)
 	api.OpUndelete.Handle(h, past.undelete)
 	api.OpRollback.Handle(h, past.rollback)
+	conflicts := conflictOperations{s}
+	api.OpConflicts.Handle(h, conflicts.list)
+	api.OpConflictShow.Handle(h, conflicts.show)
+	api.OpConflictResolve.Handle(h, conflicts.resolve)
 	links := linkOperations{session: s, admin: s.shares.handlers.Admin}
 	api.OpShareLink.Handle(h, links.add)
 	api.OpShares.Handle(h, links.list)

@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/drive"
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/history/catalog"
+	"github.com/lockstep-sync/lockstep/daemon/history/conflicts"
 	"github.com/lockstep-sync/lockstep/daemon/history/rewind"
 	"github.com/lockstep-sync/lockstep/daemon/home/spool"
 	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
@@ -79,10 +80,11 @@ type Options struct {
 	// LastContact returns when a share was last touched on any machine, or the zero time.
 	LastContact func(command.ShareID) (last time.Time, online bool)
 	// History must have neither queued saves nor checkpoints.
-	History *history.Library
-	Rewind  *rewind.Service
-	Photos  *catalog.Photos
-	Alerts  Alerts
+	History   *history.Library
+	Rewind    *rewind.Service
+	Conflicts *conflicts.Service
+	Photos    *catalog.Photos
+	Alerts    Alerts
 	// HasLeader reports whether changes can be committed.
 	HasLeader func() bool
 	Log       *slog.Logger

@@ -33,8 +33,6 @@ func registerAPI(mux *http.ServeMux, h handlers) *huma.OpenAPI {
 	post(web, "sign-out-others", "Replace the token, which signs out every browser that does not get the new one", h.signOutOthers)
 	post(web, "retention-preview", "Check a retention policy, and count the revisions that it would delete", h.previewRetention)
 	post(web, "restore", "Write a path at a revision to a directory on this machine, or preview that", h.restore)
-	post(web, "conflicts/draft", "Preview the merge of a conflict's two versions", h.draft)
-	post(web, "conflicts/merge", "Resolve a conflict with the merge of its versions, or with edited text", h.merge, withEditedText)
 
 	adapters := h.adapters()
 	registered := files.adapters()

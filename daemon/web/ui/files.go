@@ -31,6 +31,8 @@ func (h filesAPI) register(web huma.API) {
 	post(web, "change", "Create a directory, rename or remove a path, or save a text", h.change, withSavedText)
 	post(web, "move", "Move a file to another folder", h.move)
 	post(web, "arrange", api.OpDriveArrange.Summary, h.arrange)
+	post(web, "conflicts/draft", "Preview the merge of a conflict's two versions", h.draft)
+	post(web, "conflicts/merge", "Resolve a conflict with the merge of its versions, or with edited text", h.merge, withSavedText)
 	post(web, "qr", "Draw a text as a QR code", drawQR)
 	post(web, "upload-check", "Find out which files an upload would replace", h.checkUpload)
 	describeUploads(web)
@@ -51,18 +53,21 @@ func (h filesAPI) register(web huma.API) {
 // adapters returns the web form of the node's operations that belong to the files API.
 func (h filesAPI) adapters() map[*api.Operation]adapter {
 	return map[*api.Operation]adapter{
-		api.OpFind.Operation:        adapt(h.find),
-		api.OpRecent.Operation:      adapt(h.recent),
-		api.OpPhotoDays.Operation:   forward,
-		api.OpPhotos.Operation:      forward,
-		api.OpLog.Operation:         adapt(h.log),
-		api.OpShow.Operation:        adapt(h.show),
-		api.OpRollback.Operation:    withChanges(h.node, api.OpRollback),
-		api.OpUndo.Operation:        withChanges(h.node, api.OpUndo),
-		api.OpUndelete.Operation:    withChanges(h.node, api.OpUndelete),
-		api.OpShareLink.Operation:   forward,
-		api.OpShares.Operation:      forward,
-		api.OpShareRemove.Operation: forward,
+		api.OpFind.Operation:            adapt(h.find),
+		api.OpRecent.Operation:          adapt(h.recent),
+		api.OpPhotoDays.Operation:       forward,
+		api.OpPhotos.Operation:          forward,
+		api.OpLog.Operation:             adapt(h.log),
+		api.OpShow.Operation:            adapt(h.show),
+		api.OpRollback.Operation:        withChanges(h.node, api.OpRollback),
+		api.OpUndo.Operation:            withChanges(h.node, api.OpUndo),
+		api.OpUndelete.Operation:        withChanges(h.node, api.OpUndelete),
+		api.OpConflicts.Operation:       adapt(h.conflicts),
+		api.OpConflictShow.Operation:    forward,
+		api.OpConflictResolve.Operation: adapt(h.resolveConflict),
+		api.OpShareLink.Operation:       forward,
+		api.OpShares.Operation:          forward,
+		api.OpShareRemove.Operation:     forward,
 
 		api.OpShareAudience.Operation: forward,
 

@@ -95,8 +95,6 @@ func (h handlers) adapters() map[*api.Operation]adapter {
 		api.OpPurges.Operation:          asList(h.node, api.OpPurges),
 		api.OpInvites.Operation:         asList(h.node, api.OpInvites),
 		api.OpInviteRevoke.Operation:    asList(h.node, api.OpInviteRevoke),
-		api.OpConflicts.Operation:       adapt(h.conflicts),
-		api.OpConflictResolve.Operation: adapt(h.resolve),
 		api.OpBackupAdd.Operation:       adapt(h.backupAdd),
 		api.OpBackupReconnect.Operation: adapt(h.backupReconnect),
 		api.OpSetUpRecover.Operation:    adapt(h.backupRecover),
@@ -188,22 +186,4 @@ func (h handlers) folderAllow(ctx context.Context, r api.FolderAllowRequest) (ap
 		r.User = u.Username
 	}
 	return api.OpFolderAllow.Call(ctx, h.node, r)
-}
-
-func (h handlers) conflicts(ctx context.Context, r api.ConflictsRequest) (*list[api.Conflict], error) {
-	conflicts := newList[api.Conflict](0)
-	err := api.OpConflicts.Call(ctx, h.node, r, conflicts.add)
-	if api.IsPartial(err) { // Each folder's own count still shows.
-		conflicts.More = true
-		return conflicts, nil
-	}
-	return conflicts, ignoreEnough(err)
-}
-
-func (h handlers) resolve(ctx context.Context, r api.ResolveRequest) (api.ResolveResult, error) {
-	if r.With != nil || r.Keep == api.KeepWith {
-		return api.ResolveResult{}, api.Errorf(api.CodeUsage, "this API does not accept uploads").
-			WithHint("set keep to current, other or both")
-	}
-	return api.OpConflictResolve.Call(ctx, h.node, r, nil)
 }

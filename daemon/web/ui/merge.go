@@ -3,10 +3,9 @@ package ui
 import (
 	"bytes"
 	"context"
+	"io"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/client/merge"
@@ -16,12 +15,9 @@ import (
 // maxEditBytes limits the text in the merge editor.
 const maxEditBytes = 1 << 20
 
-// withEditedText makes room for a request with maxEditBytes of text, which JSON can expand sixfold.
-func withEditedText(op *huma.Operation) { op.MaxBodyBytes = 7 * maxEditBytes }
-
 type conflictDraft struct {
 	Conflict      api.ConflictDetail `json:"conflict"`
-	CurrentAuthor string             `json:"current_author" doc:"A machine's name, or \"this machine\"."`
+	CurrentAuthor string             `json:"current_author" doc:"A person with their device, a machine's name, or \"this machine\"."`
 	OtherAuthor   string             `json:"other_author"`
 	State         merge.State        `json:"state" enum:"clean,overlapping,unavailable"`
 	Note          string             `json:"note" doc:"Why the merge is unavailable or has no base."`
@@ -35,16 +31,29 @@ type mergeRequest struct {
 	Text             *string `json:"text,omitempty" doc:"The edited draft, at most 1 MiB. It gets the file's line endings. Without it, the merge must be clean."`
 }
 
-func (h handlers) loadDraft(ctx context.Context, r api.ConflictRequest) (api.ConflictDetail, merge.Draft, error) {
+func (h filesAPI) loadDraft(ctx context.Context, r api.ConflictRequest) (api.ConflictDetail, merge.Draft, error) {
 	d, err := api.OpConflictShow.Call(ctx, h.node, r)
 	if err != nil {
 		return d, merge.Draft{}, err
 	}
-	draft, err := merge.Load(ctx, h.node, d)
+	draft, err := merge.Load(ctx, h.versions(), d)
 	return d, draft, err
 }
 
-func (h handlers) draft(ctx context.Context, r api.ConflictRequest) (conflictDraft, error) {
+// versions returns a service whose api.OpCat reads what the caller may see. A session does not offer that operation.
+func (h filesAPI) versions() api.Service {
+	service := api.Handlers{}
+	api.OpCat.Handle(service, func(ctx context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
+		file, err := h.open(ctx, fileVersion{Target: r.Target, Rev: r.Rev})
+		if err != nil {
+			return err
+		}
+		return h.copyRange(ctx, start(api.CatInfo{Size: file.size}), file, 0, file.size)
+	})
+	return service
+}
+
+func (h filesAPI) draft(ctx context.Context, r api.ConflictRequest) (conflictDraft, error) {
 	d, draft, err := h.loadDraft(ctx, r)
 	if err != nil {
 		return conflictDraft{}, err
@@ -57,9 +66,9 @@ func (h handlers) draft(ctx context.Context, r api.ConflictRequest) (conflictDra
 	return out, nil
 }
 
-func (h handlers) merge(ctx context.Context, r mergeRequest) (api.ResolveResult, error) {
+func (h filesAPI) merge(ctx context.Context, r mergeRequest) (api.ResolveResult, error) {
 	if r.Text != nil && len(*r.Text) > maxEditBytes {
-		return api.ResolveResult{}, api.Errorf(api.CodeUsage, "the text is larger than 1 MB").WithHint("shorten it, or merge the file in a terminal")
+		return api.ResolveResult{}, api.Errorf(api.CodeUsage, "the text is larger than 1 MB").WithHint("shorten it, or keep both files")
 	}
 	_, draft, err := h.loadDraft(ctx, r.ConflictRequest)
 	if err != nil {
@@ -68,11 +77,11 @@ func (h handlers) merge(ctx context.Context, r mergeRequest) (api.ResolveResult,
 	text := draft.Text
 	switch {
 	case draft.State == merge.Unavailable:
-		return api.ResolveResult{}, api.Failf("cannot merge %s: %s", r.ID(), draft.Note).WithActions(r.ShowAction())
+		return api.ResolveResult{}, api.Failf("cannot merge %s: %s", r.ID(), draft.Note)
 	case r.Text != nil:
 		text = restoreLineEndings(*r.Text, draft.Text)
 	case draft.State == merge.Overlapping:
-		return api.ResolveResult{}, api.Failf("cannot merge %s: the edits overlap", r.ID()).WithActions(r.ShowAction())
+		return api.ResolveResult{}, api.Failf("cannot merge %s: the edits overlap", r.ID())
 	}
 	return api.OpConflictResolve.Call(ctx, h.node, merge.Request(r.ConflictRequest, r.IfUnchangedSince, text), bytes.NewReader(text))
 }

@@ -156,7 +156,8 @@ func activityOf(r *http.Request) gateway.Activity {
 		return gateway.AppZips
 	case name == "content", name == "uploads", name == "move":
 		return gateway.AppTransfers
-	case name == "compare", name == "zip-link", r.ContentLength < 0, r.ContentLength > smallBody:
+	case name == "compare", name == "zip-link", route == "conflicts/draft", route == "conflicts/merge",
+		r.ContentLength < 0, r.ContentLength > smallBody:
 		return gateway.AppLargeCalls
 	}
 	return gateway.AppCalls

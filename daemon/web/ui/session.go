@@ -39,9 +39,9 @@ type sessionResponse struct {
 }
 
 type sessionProblem struct {
-	Message string `json:"message"`
-	Hint    string `json:"hint"`
-	Search  string `json:"search,omitempty" doc:"A query for find, if the problem concerns only some files."`
+	Message  string `json:"message"`
+	Hint     string `json:"hint"`
+	Conflict string `json:"conflict,omitempty" doc:"The id of a conflict, if the problem is one."`
 }
 
 type sessionFolder struct {

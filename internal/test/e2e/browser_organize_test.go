@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -186,17 +185,18 @@ func TestBrowserEditText(t *testing.T) {
 		a.click("Save")
 		a.see("Someone else changed list.txt")
 		a.inspect("edit-conflict")
-		copyName := a.call(`() => document.querySelector(".card [role=alert] p").innerText.match(/“(.*)”/)[1]`)
-		a.expect(copyName, "\ufefffrom the browser")
-		a.expect("list.txt", "from the disk")
-		if conflicts := a.run("conflicts"); !strings.Contains(conflicts, "list.txt") {
-			a.t.Errorf("the open conflicts are %q", conflicts)
-		}
 
-		// The first page does not hide a problem.
 		a.click("Lockstep")
-		a.see("1 conflict is open")
-		a.seeNo("not saved yet")
+		a.see("both changed “budget.csv”")
+		a.inspect("device-conflict")
+		a.click("Compare them")
+		a.see("from the phone")
+		a.see("from the disk")
+		a.inspect("device-compare")
+		a.click("Keep the version from phone")
+		a.see("No conflicts")
+		a.run("wait")
+		waitContent(a.t, a.ctx, treePath(a.node, "budget.csv"), "from the phone")
 	})
 }
 
@@ -225,7 +225,7 @@ func TestBrowserEditorFollowsItsFile(t *testing.T) {
 	})
 }
 
-func TestBrowserLeadsADeviceToConflictCopies(t *testing.T) {
+func TestBrowserDeviceResolvesAConflict(t *testing.T) {
 	runApp(t, householdFiles(), func(a appTest) {
 		a.open(a.addDevice("phone", "--write").URL)
 		a.click("Pair this device", folderName, "Actions for budget.csv", "Edit")

@@ -117,23 +117,36 @@ func TestBrowserPersonLooksAfterThemselves(t *testing.T) {
 	pc.see("Revoked the link old CV")
 	visitor{t}.get(ended, 410)
 
-	// The advice for a conflict ends its notice.
+	// The notice of a conflict leads to its resolution.
 	saved := pc.mustChange(`{"folder": "sam", "action": "save", "path": "list.txt", "text": "first"}`)
 	base := decode[struct{ Version string }](t, strings.TrimPrefix(saved, "200 ")).Version
 	const edit = `{"folder": "sam", "action": "save", "path": "list.txt", "text": %q, "base": %q}`
 	pc.mustChange(fmt.Sprintf(edit, "from the PC", base))
-	saved = phone.mustChange(fmt.Sprintf(edit, "from the phone", base))
-	conflictCopy := decode[struct{ Name string }](t, strings.TrimPrefix(saved, "200 ")).Name
+	phone.mustChange(fmt.Sprintf(edit, "from the phone", base))
 	phone.goTo("Home")
-	phone.see("delete the one with “conflict” in its name")
-	phone.click("Find the files")
-	phone.see(conflictCopy)
-	phone.goTo("Sam")
-	phone.click("Actions for "+conflictCopy, "Delete", "Delete")
-	phone.see("Deleted list")
+	phone.see("Sam on Work PC and Sam on ")
+	phone.see("both changed “list.txt”")
+	phone.click("Compare them", "Edit and merge")
+	phone.fill("Merged text", "from both")
+	phone.click("Save and resolve")
+	phone.see("Resolved the conflict in list.txt")
 	phone.goTo("Home")
 	phone.see("Recent changes")
-	phone.seeNo("two places at once")
+	phone.seeNo("Both versions are kept")
+
+	// The version from the phone has been set aside, and she brings it back.
+	phone.goTo("Sam")
+	phone.click("Actions for list.txt", "Versions")
+	phone.until("the version that was set aside", `() => {
+		const link = [...document.querySelectorAll("nav[aria-label=Versions] a")].find((e) => e.innerText.includes("Set aside"));
+		link?.click();
+		return Boolean(link);
+	}`)
+	phone.see("set aside, not in the folder")
+	phone.click("Restore")
+	phone.see("This puts it back as list.txt")
+	phone.click("Restore")
+	phone.see("Restored list.txt")
 
 	// The PC deletes most of her files. Only she hears of it.
 	pc.mustChange(`{"folder": "sam", "action": "mkdir", "path": "photos"}`)

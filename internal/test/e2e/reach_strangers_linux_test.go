@@ -157,7 +157,8 @@ func statusOf(c net.Conn, method, target, host, token string) int {
 // filesOperations lists what the public site offers to those who have a secret for it.
 var filesOperations = strings.Fields(`browse change compare find link log login pair qr recent rollback session
 	share/audience share/link share/rm shares show taken thumbnail undelete undo upload-check uploads/ zip-link
-	alerts/dismiss connect/approve connect/show device/add device/rm devices share/set photos/days photos/list`)
+	alerts/dismiss connect/approve connect/show device/add device/rm devices share/set photos/days photos/list
+	conflicts conflicts/draft conflicts/merge conflicts/resolve conflicts/show`)
 
 // Keep this test in step with the table in docs/design/security.md.
 func TestPublicPortServesNoAdministration(t *testing.T) {
@@ -178,7 +179,7 @@ func TestPublicPortServesNoAdministration(t *testing.T) {
 		must(t, err)
 		targets := []string{
 			"/api/v1/openapi.json", "/api/v1/directories", "/api/v1/restore", "/api/v1/retention-preview",
-			"/api/v1/conflicts/draft", "/api/v1/conflicts/merge", "/metrics", "/healthz", "/v1/stop", wire.ProfilePath + "heap",
+			"/metrics", "/healthz", "/v1/stop", wire.ProfilePath + "heap",
 			"/dav/.." + statusPath, link.Path + "../.." + statusPath, "http://" + ui.Address + statusPath,
 		}
 		for _, op := range api.Operations() {

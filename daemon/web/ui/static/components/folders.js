@@ -1,6 +1,6 @@
 // Folders and their problems, as everyone sees them.
 import { useStore } from "../lib/hooks.js";
-import { folderURL, searchURL } from "../lib/router.js";
+import { conflictURL, folderURL } from "../lib/router.js";
 import { session, titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Explained, Icon } from "./basic.js";
@@ -20,9 +20,9 @@ export function FolderTile({ name, note, details, children }) {
  * @param {{onlyGeneral?: boolean}} props onlyGeneral leaves out the problems of particular files.
  */
 export function SessionProblems({ onlyGeneral }) {
-  return useStore(session)?.problems.map(({ message, hint, search }) => {
-    if (search && onlyGeneral) return null;
-    const find = search && html`<a class="button" href=${searchURL(search)}>Find the files</a>`;
-    return html`<${Explained} message=${message} hint=${hint} buttons=${find} />`;
+  return useStore(session)?.problems.map(({ message, hint, conflict }) => {
+    if (conflict && onlyGeneral) return null;
+    const compare = conflict && html`<a class="button" href=${conflictURL(conflict)}>Compare them</a>`;
+    return html`<${Explained} message=${message} hint=${hint} buttons=${compare} />`;
   });
 }

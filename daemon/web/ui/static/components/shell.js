@@ -3,6 +3,7 @@ import { Store, useStore } from "../lib/hooks.js";
 import { folderURL, route } from "../lib/router.js";
 import { admin, followSession, inContainer, openableFolders, outage, session, titleOf } from "../lib/session.js";
 import { html, useEffect, useLayoutEffect, useRef, useState } from "../lib/view.js";
+import { Conflicts } from "../pages/conflicts.js";
 import { Connect } from "../pages/connect.js";
 import { Folder } from "../pages/folder.js";
 import { Home } from "../pages/home.js";
@@ -19,7 +20,7 @@ import { UploadTray } from "./upload.js";
 /** @import { Session } from "../lib/session.js" */
 
 /** @type {Map<string, Function>} */
-const pages = new Map(Object.entries({ "": Home, search: Search, shared: Shared }));
+const pages = new Map(Object.entries({ "": Home, conflicts: Conflicts, search: Search, shared: Shared }));
 
 /** @type {Map<string, Function>} */
 const personPages = new Map([...pages, ["devices", OwnDevices], ["connect", Connect]]);

@@ -52,6 +52,9 @@ export function checkpointURL(checkpoint, folder, path = "", rev = null) {
 /** @param {string} text */
 export const searchURL = (text) => `#/search?q=${encodeURIComponent(text)}`;
 
+/** @param {string} id */
+export const conflictURL = (id) => `#/conflicts?id=${encodeURIComponent(id)}`;
+
 /** @param {string} url */
 export function navigate(url) {
   location.hash = url;

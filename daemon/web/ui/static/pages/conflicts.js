@@ -7,24 +7,26 @@ import { call, download } from "../lib/api.js";
 import { bytes, dateTime } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { display, pathOf, versionAt } from "../lib/path.js";
-import { titleOf } from "../lib/session.js";
+import { conflictURL } from "../lib/router.js";
+import { admin, folderNamed, refresh, titleOf, useChange } from "../lib/session.js";
 import { html } from "../lib/view.js";
 
 /** @import { Query } from "../lib/router.js" */
 /** @import { Status } from "../lib/status.js" */
 /** @typedef {Api.ConflictSide | null | undefined} Side A deleted side is missing. */
 
-/** @param {{status: Status, query: Query}} props */
+/** @param {{status?: Status, query: Query}} props Only the administrator has a status. */
 export function Conflicts({ status, query }) {
-  const version = status.folders.map((folder) => `${folder.head_revision}:${folder.conflicts_open}`).join();
+  const change = useChange();
+  const version = status?.folders.map((folder) => `${folder.head_revision}:${folder.conflicts_open}`).join() ?? change;
   const conflicts = useLoad((signal) => call("conflicts", {}, signal), "", version);
   /** @param {Api.ListConflict} answer */
   function content({ items, more }) {
     if (items.length === 0) {
-      if (status.folders.some((folder) => folder.tentative?.edited_on_both_sides)) return null;
+      if (status?.folders.some((folder) => folder.tentative?.edited_on_both_sides)) return null;
       return html`<${Card}
         ><${Empty} icon="circle-check" title="No conflicts"
-          >If two machines edit the same file at once, both versions appear here.<//
+          >If a file is edited in two places at once, both versions appear here.<//
         ><//
       >`;
     }
@@ -35,7 +37,7 @@ export function Conflicts({ status, query }) {
     if (items.length === 1) return detail;
     /** @param {Api.Conflict} conflict */
     const link = (conflict) =>
-      html`<a href="#/conflicts?id=${encodeURIComponent(conflict.id)}" aria-current=${conflict === selected}>
+      html`<a href=${conflictURL(conflict.id)} aria-current=${conflict === selected}>
         <span class="title">${display(pathOf(conflict))}</span
         ><small>${titleOf(conflict.folder)} · ${dateTime(conflict.time)}</small>
       </a>`;
@@ -48,7 +50,7 @@ export function Conflicts({ status, query }) {
     </div>`;
   }
   return html`<${PageHeader} title="Conflicts" subtitle="Merge the edits or choose a version. Both stay in history." />
-    <${ComingConflicts} status=${status} />
+    ${status && html`<${ComingConflicts} status=${status} />`}
     <${Loaded} from=${conflicts}>${content}<//>`;
 }
 
@@ -59,6 +61,7 @@ export function Conflicts({ status, query }) {
 function Conflict({ conflict, onResolved }) {
   const { folder } = conflict;
   const path = pathOf(conflict);
+  const mayResolve = Boolean(admin.value) || Boolean(folderNamed(folder)?.write);
   const request = { folder, number: Number(conflict.id.split("#").at(-1)) };
   const detail = useLoad((signal) => call("conflicts/draft", request, signal));
   /** @param {Side} side */
@@ -76,6 +79,7 @@ function Conflict({ conflict, onResolved }) {
     const keptAs = result.kept_as ? `. The copy is now ${result.kept_as}` : "";
     const queued = result.local ? ". This will be added to history when enough machines are online" : "";
     notify(`Resolved the conflict in ${display(path)}${keptAs}${queued}`);
+    refresh();
     onResolved();
   }
   /** @param {string} keep */
@@ -96,7 +100,7 @@ function Conflict({ conflict, onResolved }) {
           </p>
         </div>
         <div class="inline">
-          <${Button} action=${resolve(keep)}>Keep the version from ${author}<//>
+          ${mayResolve && html`<${Button} action=${resolve(keep)}>Keep the version from ${author}<//>`}
           ${version && html`<${Button} icon="download" action=${() => download(version)}>Download<//>`}
         </div>
       </div>
@@ -110,7 +114,8 @@ function Conflict({ conflict, onResolved }) {
     const { current, other } = draft.conflict;
     const base = draft.has_base && isComparedAsText(path) ? content(draft.conflict.base) : undefined;
     const comparesSides = !base && isComparedAsText(path) && Boolean(content(current) ?? content(other));
-    return html`<${MergeOffer} draft=${draft} path=${path} save=${merge} />
+    const readOnly = html`<p class="padded muted">Someone who can change this folder has to choose between these.</p>`;
+    return html`${mayResolve ? html`<${MergeOffer} draft=${draft} path=${path} save=${merge} />` : readOnly}
       <div class="halves ${base ? "changes" : ""}">
         ${column(current, "current", draft.current_author, base)}${column(other, "other", draft.other_author, base)}
       </div>
@@ -118,7 +123,7 @@ function Conflict({ conflict, onResolved }) {
   }
   return html`<${Card}
     title="${titleOf(folder)} / ${display(path)}"
-    actions=${detail.data && html`<${Button} action=${resolve("both")}>Keep both files<//>`}
+    actions=${detail.data && mayResolve && html`<${Button} action=${resolve("both")}>Keep both files<//>`}
   >
     <${Loaded} from=${detail}>${sides}<//>
   <//>`;

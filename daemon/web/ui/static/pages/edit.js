@@ -9,7 +9,7 @@ import { discardDraft, draftOf, keepDraft } from "../lib/drafts.js";
 import { useAction, useLoad } from "../lib/hooks.js";
 import { baseName, decode, display, join, parentOf, versionAt } from "../lib/path.js";
 import { folderURL, searchURL } from "../lib/router.js";
-import { admin, refresh } from "../lib/session.js";
+import { folderNamed, refresh } from "../lib/session.js";
 import { decodeText, fromEditable, toEditable } from "../lib/text.js";
 import { html, useLayoutEffect, useRef, useState } from "../lib/view.js";
 
@@ -129,7 +129,7 @@ function DiscardDialog({ draft, leave }) {
 /** @param {{folder: string, path: string, copy: string}} props */
 function BothKept({ folder, path, copy }) {
   const actions = html`<a class="button" href=${folderURL(folder, "files", parentOf(path))}>Show both</a>
-    ${admin.value && html`<a class="button" href="#/conflicts">Compare them</a>`}`;
+    ${folderNamed(folder)?.history && html`<a class="button" href="#/conflicts">Compare them</a>`}`;
   return html`<${Notice} tone="warn" role="alert" actions=${actions}>
     <strong>Someone else changed ${display(baseName(path))} while you were editing</strong>
     <p>Both versions are kept. Yours is called “${display(copy)}”.</p>
