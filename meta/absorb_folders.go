@@ -211,7 +211,7 @@ func (a *absorber) merge(original Commit, cmd command.CommitCmd, authorName stri
 	e := a.entry
 	e.env = Envelope{Node: original.Node, Lane: cmd.Folder, Sequence: original.Sequence}
 	header := Commit{
-		Folder: cmd.Folder, Origin: cmd.Origin, Message: cmd.Message,
+		Folder: cmd.Folder, Origin: cmd.Origin, Message: cmd.Message, Move: cmd.Move,
 		Saved: original.SavedAt(), Carrier: original.Carrier, ID: original.ID,
 	}
 	out, err := a.applier.revisions.runCommit(e, header, func(c *commit) error {

@@ -69,7 +69,7 @@ func chainHash(previous id.Digest, c Commit) id.Digest {
 	if !c.Carrier.IsZero() {
 		b = append(b, c.Carrier[:]...)
 	}
-	return id.Sum(b)
+	return id.Sum(append(b, c.Move.Bytes()...))
 }
 
 // recordsHash extends the running digest of conflict records with a new or updated record.

@@ -62,6 +62,8 @@ func (w revisionWriter) runCommit(e logEntry, header Commit, do func(*commit) er
 		return refused("commit message exceeds %d bytes", command.MaxMessage), nil
 	case header.Origin < command.OriginEdit, header.Origin == command.OriginUndo, header.Origin > command.OriginSetAside:
 		return refused("unknown origin %d", header.Origin), nil
+	case !header.hasValidMove():
+		return refused("invalid move"), nil
 	}
 	s, err := reader{w.txn}.state(f.ID)
 	if err != nil {
@@ -295,6 +297,9 @@ func (c *commit) publish() (Outcome, error) {
 	if header.Changes > 0 {
 		header.Hash = chainHash(previousHash, *header)
 		c.t.set(commitKey(header.Folder, header.Revision), packRow(header.row()))
+		if !header.Move.IsZero() {
+			c.t.set(moveKey(header.Folder, header.Move.ID, header.Revision), []byte{})
+		}
 		if err := indexTime(c.t, header.Folder, header.Revision); err != nil {
 			return Outcome{}, err
 		}

@@ -59,6 +59,7 @@ func (w shareWriter) guestCommit(e logEntry, cmd command.GuestCommitCmd) (Outcom
 	}
 	header := Commit{
 		Folder: s.Folder, Origin: command.OriginEdit, Carrier: e.env.Node, ID: scopeToShare(s.ID, saveDomain, cmd.Save),
+		Move: cmd.Move,
 	}
 	_, known, err := w.txn.Get(commitIDKey(s.Folder, header.ID))
 	overhead := int64(max(len(cmd.Changes), 1)) * leastChangeOverhead

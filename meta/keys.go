@@ -35,6 +35,7 @@ const (
 	keyRemoval   = 'g' // node -> rowRemoval
 	keyCommitID  = 'I' // folder CommitID -> nothing
 	keyLate      = 'R' // folder revision -> nothing (the index of revisions by removed authors)
+	keyMove      = 'm' // folder MoveID revision -> nothing (the index of the revisions of moves)
 	keyDoubt     = 'D' // folder entry -> revision, 8 bytes; see Doubts
 	keyShare     = 'S' // share -> rowShare
 	keyUsage     = 'H' // share -> rowUsage
@@ -77,6 +78,10 @@ func commitIDKey(f id.Folder, c command.CommitID) []byte {
 
 func lateKey(f id.Folder, r id.Revision) []byte {
 	return appendUint64(folderKey(keyLate, f), uint64(r))
+}
+
+func moveKey(f id.Folder, m command.MoveID, r id.Revision) []byte {
+	return appendUint64(append(folderKey(keyMove, f), m[:]...), uint64(r))
 }
 
 func timeKey(f id.Folder, level byte, r id.Revision) []byte {

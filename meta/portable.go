@@ -50,7 +50,7 @@ func (w revisionWriter) commitCmd(e logEntry, cmd command.CommitCmd) (result com
 	var author carriedAuthor
 	var mirrored id.Revision
 	isRecorded := cmd.Portable || !cmd.Key.IsZero()
-	header := Commit{Folder: cmd.Folder, Origin: cmd.Origin, Message: cmd.Message, ID: cmd.Key.CommitID()}
+	header := Commit{Folder: cmd.Folder, Origin: cmd.Origin, Message: cmd.Message, ID: cmd.Key.CommitID(), Move: cmd.Move}
 	result.Outcome, err = w.runCommit(e, header, func(c *commit) error {
 		var err error
 		if author, err = c.identify(cmd); err != nil {

@@ -35,7 +35,7 @@ func Redo(tree *history.Tree, c Commit) []command.CommitCmd {
 		change.Doubtful = before.State == 0 && change.New.Kind == entry.Dir
 		changes = append(changes, change)
 	}
-	return splitCommit(command.CommitCmd{Folder: c.Folder, Origin: origin, Message: c.Message}, changes)
+	return splitCommit(command.CommitCmd{Folder: c.Folder, Origin: origin, Message: c.Message, Move: c.Move}, changes)
 }
 
 // splitCommit spreads changes over as many copies of empty as they need.

@@ -96,6 +96,7 @@ type rowCommit struct {
 	Saved    int64  `codec:"v,omitempty"`
 	Carrier  []byte `codec:"w,omitempty"`
 	ID       []byte `codec:"i,omitempty"`
+	Move     []byte `codec:"l,omitempty"`
 }
 
 type rowConflict struct {
@@ -182,7 +183,7 @@ func (c Commit) row() *rowCommit {
 	return &rowCommit{
 		wire.Nanos(c.Time), wire.PutFixed(c.Node), uint64(c.Sequence), uint8(c.Origin), wire.BytesOrNil(c.Message),
 		uint64(c.Target), c.Changes, wire.PutFixed(c.Effects), wire.PutFixed(c.Hash), wire.PutFixed(c.Records),
-		c.DirTimes, wire.Nanos(c.Saved), wire.PutFixed(c.Carrier), wire.PutFixed(c.ID),
+		c.DirTimes, wire.Nanos(c.Saved), wire.PutFixed(c.Carrier), wire.PutFixed(c.ID), c.Move.Bytes(),
 	}
 }
 
@@ -196,14 +197,15 @@ func decodeCommit(f id.Folder, r id.Revision, b []byte) (Commit, error) {
 		Origin: command.Origin(w.Origin), Message: string(w.Message), Target: id.Revision(w.Target), Changes: w.Changes,
 		DirTimes: w.DirTimes, Saved: wire.FromNanos(w.Saved),
 	}
-	var e1, e2, e3, e4, e5, e6 error
+	var e1, e2, e3, e4, e5, e6, e7 error
 	c.Node, e1 = wire.GetFixed[id.Node](w.Node)
 	c.Effects, e2 = wire.GetFixed[id.Digest](w.Effects)
 	c.Records, e3 = wire.GetFixed[id.Digest](w.Records)
 	c.Hash, e4 = wire.GetFixed[id.Digest](w.Hash)
 	c.Carrier, e5 = wire.GetFixed[id.Node](w.Carrier)
 	c.ID, e6 = wire.GetFixed[command.CommitID](w.ID)
-	return c, errors.Join(e1, e2, e3, e4, e5, e6)
+	c.Move, e7 = command.ParseMove(w.Move)
+	return c, errors.Join(e1, e2, e3, e4, e5, e6, e7)
 }
 
 func (c Conflict) row() *rowConflict {

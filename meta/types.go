@@ -24,6 +24,8 @@ type Commit struct {
 	Message  string
 	// Target is the revision that a rollback restored, or that an undo took back.
 	Target id.Revision
+	// Move links the revision to a move between folders; see FolderView.MoveCommits. It is zero in a mirror.
+	Move command.Move
 	// Changes is the number of versions that this revision created, apart from DirTimes. Those only
 	// set the time of a directory and accompany other changes, or are the directories of files that were set aside.
 	Changes, DirTimes uint64

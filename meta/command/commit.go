@@ -152,7 +152,8 @@ type wireCommit struct {
 	Signature  []byte `codec:"s,omitempty"`
 	AuthorName string `codec:"n,omitempty"`
 
-	Key []byte `codec:"y,omitempty"`
+	Key  []byte `codec:"y,omitempty"`
+	Move []byte `codec:"v,omitempty"`
 }
 
 func toWireCommit(c CommitCmd) *wireCommit {
@@ -160,7 +161,7 @@ func toWireCommit(c CommitCmd) *wireCommit {
 		Folder: wire.PutFixed(c.Folder), Origin: uint8(c.Origin), Message: wire.BytesOrNil(c.Message),
 		Changes: encodeChanges(c.Changes), Acked: uint64(c.Acked), Undoes: uint64(c.Undoes),
 		KeepLastEdit: c.KeepLastEdit, Portable: c.Portable, Author: wire.PutFixed(c.Author), Signature: c.Signature,
-		AuthorName: c.AuthorName, Renew: c.Renew, Key: wire.PutFixed(c.Key),
+		AuthorName: c.AuthorName, Renew: c.Renew, Key: wire.PutFixed(c.Key), Move: c.Move.Bytes(),
 	}
 }
 
@@ -176,6 +177,9 @@ func fromWireCommit(w *wireCommit) (c CommitCmd, err error) {
 		return c, err
 	}
 	if c.Key, err = wire.GetFixed[Key](w.Key); err != nil {
+		return c, err
+	}
+	if c.Move, err = ParseMove(w.Move); err != nil {
 		return c, err
 	}
 	if c.Changes, err = decodeChanges(w.Changes); err != nil {

@@ -16,6 +16,17 @@ var additions = []addition{
 	{level.PersonalNames, usesPersonalNames},
 	{level.MachineTitles, hasMachineTitle},
 	{level.Keys, hasKey},
+	{level.Moves, isPartOfMove},
+}
+
+func isPartOfMove(c Command) bool {
+	switch c := c.(type) {
+	case CommitCmd:
+		return !c.Move.IsZero()
+	case GuestCommitCmd:
+		return !c.Move.IsZero()
+	}
+	return false
 }
 
 func hasKey(c Command) bool {

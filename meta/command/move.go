@@ -1,10 +1,12 @@
 package command
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
 // MoveID identifies one move between two folders.
@@ -35,6 +37,25 @@ type Move struct {
 
 // IsZero reports whether the commit is no part of a move.
 func (m Move) IsZero() bool { return m == Move{} }
+
+// Bytes returns the stored form of m, which is nil if m is zero.
+func (m Move) Bytes() []byte {
+	if m.IsZero() {
+		return nil
+	}
+	return slices.Concat([]byte{byte(m.Step)}, m.ID[:], m.Other[:])
+}
+
+// ParseMove is the inverse of Move.Bytes.
+func ParseMove(b []byte) (m Move, _ error) {
+	if len(b) == 0 {
+		return m, nil
+	}
+	if len(b) != 1+len(m.ID)+len(m.Other) {
+		return m, fmt.Errorf("%w: invalid length %d for a move", history.ErrCorrupt, len(b))
+	}
+	return Move{Step: MoveStep(b[0]), ID: MoveID(b[1:]), Other: id.Folder(b[1+len(m.ID):])}, nil
+}
 
 // ArrivalOf returns the ID that an entry of the source gets in the destination. A move that is repeated after a crash
 // finds its own work by it, and so does an undo.

@@ -25,7 +25,7 @@ type CommitID [16]byte
 // IsZero reports whether c is the zero CommitID.
 func (c CommitID) IsZero() bool { return c == CommitID{} }
 
-// ID returns a hash of the commit's folder, origin, message, changes in their order, and KeepLastEdit.
+// ID returns a hash of the commit's folder, origin, message, changes in their order, KeepLastEdit and Move.
 // If the commit has a Key, that alone decides.
 func (cmd CommitCmd) ID() CommitID {
 	if !cmd.Key.IsZero() {
@@ -58,6 +58,7 @@ func (cmd CommitCmd) digest() id.Digest {
 	if !cmd.Key.IsZero() { // A carrier must not be able to change the ID.
 		_, _ = h.Write(cmd.Key[:])
 	}
+	_, _ = h.Write(cmd.Move.Bytes())
 	return id.Digest(h.Sum(b[:0]))
 }
 

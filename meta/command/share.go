@@ -247,22 +247,24 @@ type wireGuestCommit struct {
 	CheckNames    bool   `codec:"n,omitempty"`
 	CheckPaths    bool   `codec:"p,omitempty"`
 	PersonalNames bool   `codec:"o,omitempty"`
+	Move          []byte `codec:"v,omitempty"`
 }
 
 func toWireGuestCommit(c GuestCommitCmd) *wireGuestCommit {
 	return &wireGuestCommit{
 		Share: wire.PutFixed(c.Share), Guest: wire.PutFixed(c.Guest), Save: wire.PutFixed(c.Save),
 		Changes: encodeChanges(c.Changes), Charge: c.Charge, CheckNames: c.CheckNames, CheckPaths: c.CheckPaths,
-		PersonalNames: c.PersonalNames,
+		PersonalNames: c.PersonalNames, Move: c.Move.Bytes(),
 	}
 }
 
 func fromWireGuestCommit(w *wireGuestCommit) (GuestCommitCmd, error) {
 	c := GuestCommitCmd{Charge: w.Charge, CheckNames: w.CheckNames, CheckPaths: w.CheckPaths, PersonalNames: w.PersonalNames}
-	var errs [4]error
+	var errs [5]error
 	c.Share, errs[0] = wire.GetFixed[ShareID](w.Share)
 	c.Guest, errs[1] = wire.GetFixed[id.Node](w.Guest)
 	c.Save, errs[2] = wire.GetFixed[[16]byte](w.Save)
 	c.Changes, errs[3] = decodeChanges(w.Changes)
+	c.Move, errs[4] = ParseMove(w.Move)
 	return c, errors.Join(errs[:]...)
 }

@@ -24,6 +24,8 @@ const spareSlots = 8
 type StoredSave struct {
 	// Key may be set before Propose. The save then has no effect if the share has made one with that key.
 	Key command.Key
+	// Move may be set before Propose, to link the save to a move between folders.
+	Move command.Move
 
 	receiver *Receiver
 	guest    *guest
@@ -86,7 +88,7 @@ func (s *StoredSave) CleanUp(ctx context.Context) error {
 // has applied the changes, and must be called once. Both Propose and wait may fail with a *protocol.Refusal.
 func (s *StoredSave) Propose(ctx context.Context, changes []entry.Change, charge int64) (wait func(context.Context) error, err error) {
 	r := s.receiver
-	cmd := command.GuestCommitCmd{Share: s.share.ID, Guest: s.share.Guest, Changes: changes, Charge: charge}
+	cmd := command.GuestCommitCmd{Share: s.share.ID, Guest: s.share.Guest, Changes: changes, Charge: charge, Move: s.Move}
 	cmd.PersonalNames = s.share.Kind == command.SharePerson && r.Level() >= level.PersonalNames
 	cmd.Save = s.Key
 	if s.Key.IsZero() {

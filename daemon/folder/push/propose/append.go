@@ -53,7 +53,12 @@ func (p *Proposer) Key(text string) command.Key {
 
 // AppendWithKey is like Append for a request, whose key may be zero. The queue must not have that key yet.
 func (p *Proposer) AppendWithKey(folder id.Folder, message string, key command.Key, changes []entry.Change) error {
-	l, err := p.lane(folder)
+	return p.AppendCommit(command.CommitCmd{Folder: folder, Message: message, Key: key, Changes: changes})
+}
+
+// AppendCommit is like Append. It uses the Folder, Message, Key, Move and Changes of save.
+func (p *Proposer) AppendCommit(save command.CommitCmd) error {
+	l, err := p.lane(save.Folder)
 	if err != nil {
 		return err
 	}
@@ -61,8 +66,8 @@ func (p *Proposer) AppendWithKey(folder id.Folder, message string, key command.K
 	tx := l.Begin()
 	defer tx.Abort()
 	cmd := command.CommitCmd{
-		Folder: folder, Origin: command.OriginEdit, Message: message, Changes: changes,
-		KeepLastEdit: true, Portable: true, Acked: l.last, Key: key,
+		Folder: save.Folder, Origin: command.OriginEdit, Message: save.Message, Changes: save.Changes,
+		KeepLastEdit: true, Portable: true, Acked: l.last, Key: save.Key, Move: save.Move,
 	}
 	oldest, found, err := l.firstQueued(l.acked + 1)
 	if err != nil {
