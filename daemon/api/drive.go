@@ -16,6 +16,12 @@ var (
 		Summary: "Describe one path, without fetching content",
 		Route:   ByFolder, Guest: GuestAllowed,
 	})
+	// OpDriveLocate fails with reason.DriveNotFound for an entry that the state has never had.
+	OpDriveLocate = unary[DriveLocateRequest, DrivePlace](Operation{
+		Name: "drive/locate", Timeout: quickTimeout,
+		Summary: "Find the path of an entry by its ID",
+		Route:   ByFolder, Guest: GuestAllowed,
+	})
 	OpDriveList = unary[DriveListRequest, DrivePage](Operation{
 		Name: "drive/list", Timeout: quickTimeout,
 		Summary: "List a part of a directory, without fetching content",
@@ -103,6 +109,20 @@ type DriveEntry struct {
 type DriveStatRequest struct {
 	DriveTree
 	Path RawPath `json:"path,omitempty"`
+}
+
+// DriveLocateRequest asks for the path that Path has when it starts at the entry with an ID, or at the root.
+type DriveLocateRequest struct {
+	DriveTree
+	Entry string  `json:"entry,omitempty"`
+	Path  RawPath `json:"path,omitempty"`
+}
+
+// DrivePlace has a path that need not exist. Names that exist in another Unicode form are spelled as they are stored.
+type DrivePlace struct {
+	Path RawPath `json:"path,omitempty"`
+	// Deleted is true if the entry is. Path then starts where it last was.
+	Deleted bool `json:"deleted,omitempty"`
 }
 
 // DriveListRequest asks for the entries of a directory, in the order of their names' bytes.

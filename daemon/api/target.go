@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
 // Target identifies a path in a folder. At least one of Folder and Local is set. If both are,
@@ -21,6 +23,16 @@ type Target struct {
 	// Checkpoint, if set, names the checkpoint in which to find the folder and its history. Only
 	// operations that read history accept it.
 	Checkpoint string `json:"checkpoint,omitempty"`
+}
+
+// ErrEntryGone returns the failure of a request that names an entry which is unknown or no longer exists.
+func ErrEntryGone() error {
+	return reason.Errorf(reason.DriveNotFound(""), "the file or its folder has been deleted")
+}
+
+// ErrEntryNotAccepted returns the refusal of a Target with an Entry by an operation that goes by paths alone.
+func ErrEntryNotAccepted() error {
+	return Usagef("this operation cannot find an entry by its ID").WithHint("give its path")
 }
 
 // String formats t as a command-line argument.

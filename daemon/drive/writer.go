@@ -186,6 +186,10 @@ func (w *Writer) change(ctx context.Context, c api.DriveChange, data io.Reader, 
 }
 
 func (w *Writer) attempt(ctx context.Context, c api.DriveChange, data io.Reader, via route) (api.DriveEntry, error) {
+	c, err := via.locate(c)
+	if err != nil {
+		return api.DriveEntry{}, err
+	}
 	r := changeRequest{DriveChange: c, newID: workspace.NewIDs()}
 	if err := w.checkEarly(ctx, r, via); err != nil {
 		return api.DriveEntry{}, err

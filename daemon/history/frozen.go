@@ -69,6 +69,9 @@ func readableFolders(all []meta.Folder) []meta.Folder {
 }
 
 func (s *frozenSource) resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, error) {
+	if t.Entry != "" {
+		return meta.Folder{}, nil, "", api.ErrEntryNotAccepted()
+	}
 	for _, f := range s.readable {
 		if f.Name == t.Folder {
 			p, err := manager.ParseRelative(string(t.Rel))

@@ -73,6 +73,9 @@ func (r *Registry) Resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, 
 	if t.Checkpoint != "" {
 		return meta.Folder{}, nil, "", api.Usagef("this operation cannot use a checkpoint")
 	}
+	if t.Entry != "" {
+		return meta.Folder{}, nil, "", api.ErrEntryNotAccepted()
+	}
 	if t.Folder != "" {
 		rec, ok, err := r.lookup(t.Folder)
 		if err != nil {

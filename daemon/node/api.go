@@ -93,6 +93,7 @@ func (n *node) api() api.Handlers {
 	api.OpConflictResolve.Handle(h, n.conflicts.Resolve)
 
 	api.OpDriveStat.Handle(h, n.trees.Stat)
+	api.OpDriveLocate.Handle(h, n.trees.Locate)
 	api.OpDriveList.Handle(h, n.trees.List)
 	api.OpDriveIndex.Handle(h, n.trees.Index)
 	api.OpDriveWatch.Handle(h, n.writer.Watch)

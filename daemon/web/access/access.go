@@ -32,6 +32,9 @@ type Access struct {
 	title  string
 	// revision, if not zero, is the earlier state that a device reads.
 	revision id.Revision
+	// exactNames is set for an app that syncs. It deletes a file that the next listing has under another name, so a name
+	// must not stand for its other Unicode form.
+	exactNames bool
 }
 
 // Share returns the record as it was at admission.
@@ -191,7 +194,11 @@ func (s *sight) find(p id.Path) (history.Record, error) {
 
 // child returns the live entry with a name in dir, whether or not the share sees it. It is zero if there is none.
 func (s *sight) child(dir history.Record, name string) history.Record {
-	i, ok := s.tree.Child(entry.Location{Parent: dir.ID, Name: name})
+	at := entry.Location{Parent: dir.ID, Name: name}
+	i, ok := s.tree.Child(at)
+	if !ok && !s.access.exactNames {
+		i, ok = drive.ChildInAnySpelling(s.tree, at)
+	}
 	if !ok {
 		return history.Record{}
 	}

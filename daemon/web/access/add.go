@@ -173,6 +173,7 @@ func (s *sight) addedDirectory(names []string) (dir history.Record, p id.Path, e
 		if !child.IsLive() {
 			return history.Record{}, p, false
 		}
+		p = p.Dir().Join(child.Name) // It may be spelled in the other Unicode form.
 		dir = child
 	}
 	return dir, p, true

@@ -39,6 +39,9 @@ func (a *Access) Change(ctx context.Context, c api.DriveChange, data io.Reader) 
 		if existing, err = s.firstAnswer(c.Key); err != nil || existing != nil {
 			return err
 		}
+		if c, err = s.locateChange(c); err != nil {
+			return err
+		}
 		if err := s.checkChange(c); err != nil || !s.share.UploadOnly {
 			return err
 		}

@@ -117,6 +117,7 @@ func (s *Session) namespace(v *meta.View) (*Namespace, error) {
 		if err != nil {
 			return nil, err
 		}
+		a.exactNames = true
 		if share.IsPerson() {
 			n.root = a
 		} else {

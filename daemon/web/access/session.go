@@ -253,6 +253,7 @@ func (s *Session) operations() api.Handlers {
 	past := historyOperations{s}
 	names := findOperations{s}
 	api.OpDriveStat.Handle(h, files.stat)
+	api.OpDriveLocate.Handle(h, files.locate)
 	api.OpDriveList.Handle(h, files.list)
 	api.OpDriveRead.Handle(h, files.read)
 	api.OpDrivePhoto.Handle(h, files.photo)

@@ -226,7 +226,7 @@ func (o driveOperations) change(ctx context.Context, r api.DriveChange, data io.
 	if err != nil {
 		return api.DriveEntry{}, err
 	}
-	change := api.DriveChange{Action: r.Action, Path: r.Path, Exclusive: r.Exclusive, Key: r.Key}
+	change := api.DriveChange{Action: r.Action, Path: r.Path, Exclusive: r.Exclusive, Key: r.Key, In: r.In}
 	switch r.Action {
 	case api.DriveSave:
 		change.Size = r.Size

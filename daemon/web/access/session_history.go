@@ -32,7 +32,7 @@ func (s *Session) resolve(t api.Target) (*Access, api.Target, error) {
 	if err != nil {
 		return nil, api.Target{}, err
 	}
-	return a, api.Target{Folder: a.folder, Rel: t.Rel}, checkPath(id.Path(t.Rel))
+	return a, api.Target{Folder: a.folder, Rel: t.Rel, Entry: t.Entry}, checkPath(id.Path(t.Rel))
 }
 
 func (o historyOperations) list(ctx context.Context, r api.ListRequest) (api.ListPage, error) {

@@ -26,10 +26,12 @@ type changeRequest struct {
 }
 
 type changeResponse struct {
-	Revision uint64 `json:"revision" doc:"What to give to undo. It is 0 if nothing has changed."`
-	Version  string `json:"version,omitempty" doc:"The base for the next save."`
-	Conflict bool   `json:"conflict" doc:"Whether the file was changed meanwhile, so that the text is in a conflict copy."`
-	Name     string `json:"name,omitempty" doc:"The name of the file that has the text, for display."`
+	Revision uint64      `json:"revision" doc:"What to give to undo. It is 0 if nothing has changed."`
+	Version  string      `json:"version,omitempty" doc:"The base for the next save."`
+	Conflict bool        `json:"conflict" doc:"Whether the file was changed meanwhile, so that the text is in a conflict copy."`
+	Name     string      `json:"name,omitempty" doc:"The name of the file that has the text, for display."`
+	ID       string      `json:"id,omitempty" doc:"The entry that was saved, made or renamed."`
+	Path     api.RawPath `json:"path,omitempty" doc:"Where that entry is now."`
 }
 
 // withSavedText makes room for maxEditBytes of text in which JSON doubles each byte. Only rare control characters
@@ -44,7 +46,7 @@ func (h filesAPI) change(ctx context.Context, r changeRequest) (res changeRespon
 	removes := r.Action == api.DriveRemove
 	change := api.DriveChange{
 		Folder: r.Folder, Action: r.Action, Path: r.Path, From: r.From, Size: int64(len(r.Text)),
-		Exclusive: !removes, Recursive: removes, Key: r.Key,
+		Exclusive: !removes, Recursive: removes, Key: r.Key, In: r.In,
 	}
 	isEdit := r.Action == api.DriveSave && r.Base != ""
 	if isEdit {
@@ -60,6 +62,11 @@ func (h filesAPI) change(ctx context.Context, r changeRequest) (res changeRespon
 		return res, err
 	}
 	res.Revision = h.awaitHistory(ctx, r.Folder, saved.Revision)
+	res.ID = saved.ID
+	if saved.ID != "" { // The change is made, even if its entry has gone since.
+		now, _ := callerOf(ctx).locate(ctx, api.Target{Folder: r.Folder, Entry: saved.ID}, api.Rev{})
+		res.Path = now.Rel
+	}
 	if r.Action != api.DriveSave {
 		return res, nil
 	}

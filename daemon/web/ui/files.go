@@ -65,7 +65,7 @@ func (h filesAPI) adapters() map[*api.Operation]adapter {
 		api.OpConflicts.Operation:       adapt(h.conflicts),
 		api.OpConflictShow.Operation:    forward,
 		api.OpConflictResolve.Operation: adapt(h.resolveConflict),
-		api.OpShareLink.Operation:       forward,
+		api.OpShareLink.Operation:       adapt(h.shareLink),
 		api.OpShares.Operation:          forward,
 		api.OpShareRemove.Operation:     forward,
 
@@ -92,10 +92,13 @@ func (h filesAPI) recent(ctx context.Context, r api.RecentRequest) (api.RecentRe
 	return res, err
 }
 
-func (h filesAPI) log(ctx context.Context, r api.LogRequest) (*list[api.LogEntry], error) {
+func (h filesAPI) log(ctx context.Context, r api.LogRequest) (_ *list[api.LogEntry], err error) {
+	if r.Target, _, err = callerOf(ctx).locateLast(ctx, r.Target, api.Rev{}); err != nil {
+		return nil, err
+	}
 	entries := newList[api.LogEntry](r.Limit)
 	r.Limit = entries.limit + 1
-	_, err := api.OpLog.Call(ctx, h.node, r, entries.add)
+	_, err = api.OpLog.Call(ctx, h.node, r, entries.add)
 	return entries, ignoreEnough(err)
 }
 
@@ -105,11 +108,14 @@ type showResponse struct {
 	More   bool             `json:"more"`
 }
 
-func (h filesAPI) show(ctx context.Context, r api.ShowRequest) (showResponse, error) {
+func (h filesAPI) show(ctx context.Context, r api.ShowRequest) (_ showResponse, err error) {
+	if r.Target, _, err = callerOf(ctx).locateLast(ctx, r.Target, r.Rev); err != nil {
+		return showResponse{}, err
+	}
 	var commit api.ShowCommit
 	changes := newList[api.PathChange](r.Limit)
 	r.Limit = changes.limit + 1
-	err := api.OpShow.Call(ctx, h.node, r, func(item api.ShowItem) error {
+	err = api.OpShow.Call(ctx, h.node, r, func(item api.ShowItem) error {
 		if item.Commit != nil {
 			commit = *item.Commit
 			return nil

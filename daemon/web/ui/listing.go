@@ -16,6 +16,14 @@ import (
 // list returns one page of a directory. History answers if the caller may see it, because only it knows authors,
 // deleted files and checkpoints. Otherwise the drive does, and the page has no revision.
 func (c caller) list(ctx context.Context, r api.ListRequest) (api.ListPage, error) {
+	target, isDeleted, err := c.locateLast(ctx, r.Target, r.Rev)
+	if err != nil {
+		return api.ListPage{}, err
+	}
+	if isDeleted && !r.Deleted {
+		return api.ListPage{}, api.ErrEntryGone()
+	}
+	r.Target = target
 	isCurrent := fileVersion{r.Target, r.Rev}.isCurrent() && !r.Deleted && !r.Recursive
 	if !c.lacksHistory || !isCurrent {
 		return api.OpList.Call(ctx, c.Node, r)

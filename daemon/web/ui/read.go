@@ -35,7 +35,10 @@ type openFile struct {
 }
 
 // open finds a version without reading it. It fails for one that was purged.
-func (h filesAPI) open(ctx context.Context, v fileVersion) (openFile, error) {
+func (h filesAPI) open(ctx context.Context, v fileVersion) (_ openFile, err error) {
+	if v.Target, err = callerOf(ctx).locate(ctx, v.Target, v.Rev); err != nil {
+		return openFile{}, err
+	}
 	if v.isCurrent() {
 		return h.openExactly(ctx, fileVersion{Target: v.Target})
 	}
