@@ -13,9 +13,11 @@ import (
 
 // rollback plans the changes that bring back the state of an earlier revision.
 type rollback struct {
-	c      *commit
-	paths  history.Paths
-	target id.Revision
+	// follows is RollbackCmd.Follow.
+	follows bool
+	c       *commit
+	paths   history.Paths
+	target  id.Revision
 	// structural holds the changes that have to be applied together.
 	structural []entry.Change
 	// dirs holds the directories that ensureDir has found or planned.
@@ -53,6 +55,7 @@ func (c *commit) applyRollback(cmd command.RollbackCmd) error {
 	}
 	c.conflicts.reopens = cmd.Reopen
 	r := rollback{c: c, paths: history.Paths{Tree: c.base, Retained: pruned.nearest}, target: cmd.Target, dirs: map[id.Path]entry.ID{"": entry.Root}}
+	r.follows = cmd.Follow
 	switch {
 	case len(cmd.Undelete) > 0:
 		return r.undelete(cmd.Undelete)
@@ -61,6 +64,11 @@ func (c *commit) applyRollback(cmd command.RollbackCmd) error {
 	}
 	if err := cmd.Path.Check(); err != nil {
 		return refusef("%v", err)
+	}
+	if now := r.paths.Live(cmd.Path, c.head); r.follows && now.IsLive() {
+		if then := r.paths.Locate(now.ID, r.target); then.IsLive() {
+			return r.restoreRenamed(then, now)
+		}
 	}
 	if then := r.paths.Live(cmd.Path, r.target); then.Purged {
 		return refusef("that version was purged")
@@ -246,12 +254,16 @@ func (r *rollback) ensureDir(p id.Path) (entry.ID, error) {
 	if i, ok := r.dirs[p]; ok {
 		return i, nil
 	}
+	then := r.paths.Live(p, r.target).Version
+	if r.follows && r.paths.Head(then.ID).IsLive() {
+		r.dirs[p] = then.ID
+		return then.ID, nil
+	}
 	parent, err := r.ensureDir(p.Dir())
 	if err != nil {
 		return parent, err
 	}
 	i, ok := r.paths.Child(entry.Location{Parent: parent, Name: p.Base()})
-	then := r.paths.Live(p, r.target).Version
 	if !ok {
 		i = r.restore(then, parent)
 	} else if now := r.paths.Head(i); now.Kind != entry.Dir {
@@ -275,6 +287,14 @@ func (r *rollback) restore(x entry.Version, parent entry.ID) entry.ID {
 	return x.ID
 }
 
+// isBack reports whether an undelete has nothing to do for what the target has at a path.
+func (r *rollback) isBack(then history.Item) bool {
+	if r.follows {
+		return r.paths.Head(then.ID).IsLive()
+	}
+	return r.paths.Live(then.Path, r.c.head).IsLive()
+}
+
 // undelete applies a rollback that only creates paths; see RollbackCmd.Undelete.
 func (r *rollback) undelete(paths []id.Path) error {
 	if len(paths) > command.MaxChanges {
@@ -286,12 +306,15 @@ func (r *rollback) undelete(paths []id.Path) error {
 			return refusef("%v", err)
 		}
 		then := r.paths.Live(p, r.target)
-		if !then.IsLive() || then.Purged || r.paths.Live(p, r.c.head).IsLive() {
+		if !then.IsLive() || then.Purged || r.isBack(then) {
 			continue
 		}
 		parent, err := r.ensureDir(p.Dir())
 		if err != nil {
 			continue // Something else is in the way.
+		}
+		if _, isTaken := r.paths.Child(entry.Location{Parent: parent, Name: then.Name}); r.follows && isTaken {
+			continue
 		}
 		restored := r.restore(then.Version, parent)
 		if then.Kind == entry.Dir {

@@ -84,7 +84,8 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 	}
 	scanned := 0
 	origins := make(map[id.Revision]origin)
-	finder := saves.NewFinder(v, f.ID, folder.Entries())
+	tree := folder.Entries()
+	finder := saves.NewFinder(v, f.ID, tree)
 	visit := func(x meta.Version) error {
 		if len(page.List) == limit || scanned == maxListScan {
 			page.Next = formatCursor(page.Revision, after)
@@ -103,7 +104,9 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 			}
 			isAskedFor := x.Path == p || !query.IsEmpty()
 			isTemporary := ok && !isAskedFor && finder.WasTemporary(d.Last, x.Revision)
-			if !ok || isTemporary {
+			// An entry can come back at another path, if its directory has moved.
+			isBack := ok && tree.At(x.ID, c.Revision).IsLive()
+			if !ok || isTemporary || isBack {
 				return ctx.Err()
 			}
 			deleted = s.describeDeletion(v, d)

@@ -23,6 +23,8 @@ const (
 	Moves Level = 25
 	// Keys lets a machine give its own commits the key of a request, so that a repeat has no effect.
 	Keys Level = 25
+	// FollowedMoves lets what is deleted come back in its directory after that has moved.
+	FollowedMoves Level = 25
 
 	// Latest is the highest level that has been defined.
 	Latest = Aside

@@ -42,6 +42,9 @@ type RollbackCmd struct {
 	// Reopen makes the command reopen each resolved conflict whose copy it puts back. Always set it:
 	// it is false only so that entries from before rules version 15 keep their effect.
 	Reopen bool
+	// Follow goes by entries instead of paths. A file at Path gets the value that it had itself, wherever it was then.
+	// What Undelete lists comes back in its directory, wherever that is now.
+	Follow bool
 	// Key is as in a CommitCmd.
 	Key Key
 }
@@ -57,13 +60,14 @@ type wireRollback struct {
 	Undelete   [][]byte `codec:"u,omitempty"`
 	Reopen     bool     `codec:"r,omitempty"`
 	Key        []byte   `codec:"y,omitempty"`
+	Follow     bool     `codec:"w,omitempty"`
 }
 
 func toWireRollback(c RollbackCmd) *wireRollback {
 	w := &wireRollback{
 		Folder: wire.PutFixed(c.Folder), Path: wire.BytesOrNil(c.Path), Message: wire.BytesOrNil(c.Message),
 		Target: uint64(c.Target), TargetHash: wire.PutFixed(c.TargetHash), Reopen: c.Reopen,
-		Key: wire.PutFixed(c.Key),
+		Key: wire.PutFixed(c.Key), Follow: c.Follow,
 	}
 	for _, p := range c.Undelete {
 		w.Undelete = append(w.Undelete, []byte(p))
@@ -76,6 +80,7 @@ func fromWireRollback(w *wireRollback) (c RollbackCmd, err error) {
 	if c.Folder, err = wire.GetFixed[id.Folder](w.Folder); err != nil {
 		return c, err
 	}
+	c.Follow = w.Follow
 	if c.Key, err = wire.GetFixed[Key](w.Key); err != nil {
 		return c, err
 	}

@@ -16,6 +16,7 @@ var additions = []addition{
 	{level.PersonalNames, usesPersonalNames},
 	{level.MachineTitles, hasMachineTitle},
 	{level.Keys, hasKey},
+	{level.FollowedMoves, followsMoves},
 	{level.Moves, isPartOfMove},
 }
 
@@ -27,6 +28,11 @@ func isPartOfMove(c Command) bool {
 		return !c.Move.IsZero()
 	}
 	return false
+}
+
+func followsMoves(c Command) bool {
+	rollback, ok := c.(RollbackCmd)
+	return ok && rollback.Follow
 }
 
 func hasKey(c Command) bool {

@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -70,9 +71,15 @@ func (a Source) Of(f meta.Folder, e *folder.Engine) (Author, error) {
 func (a Source) HasAppended(f id.Folder) (bool, error) { return a.proposer.HasAppended(f) }
 
 // Append durably queues a save as the drive does, which needs neither a quorum nor an engine.
-func (a Source) Append(f id.Folder, changes []entry.Change) error {
-	return a.proposer.AppendDurably(f, changes)
+func (a Source) Append(f id.Folder, key command.Key, changes []entry.Change) error {
+	return a.proposer.AppendDurably(f, key, changes)
 }
+
+// Key returns the key for a request to this machine. It may be zero; see propose.Proposer.Key.
+func (a Source) Key(text string) command.Key { return a.proposer.Key(text) }
+
+// Level returns the level at which commands are proposed.
+func (a Source) Level() level.Level { return a.proposer.Level() }
 
 // engineAuthor is the author of a folder that this node syncs.
 type engineAuthor struct{ *folder.Engine }

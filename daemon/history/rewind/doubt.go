@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -91,7 +92,7 @@ func (s *Service) queueSuspension(v *meta.View, f meta.Folder, entries standIns)
 		return err
 	}
 	for part := range slices.Chunk(changes, maxDoubts) {
-		if err := s.authors.Append(f.ID, part); err != nil {
+		if err := s.authors.Append(f.ID, command.Key{}, part); err != nil {
 			return fmt.Errorf("suspend the shares of replaced directories: %w", err)
 		}
 	}

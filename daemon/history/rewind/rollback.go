@@ -18,20 +18,11 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Rollback commits a new revision that returns the target to an earlier state. With r.DryRun it
-// emits the changes instead. Without a quorum, it edits the local files.
-func (s *Service) Rollback(
-	ctx context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error,
-) (api.RollbackResult, error) {
-	res, err := s.rollback(ctx, r, emit)
-	return res, revisions.PointToCheckpoints(err, s.hasCheckpoints)
-}
-
 func (s *Service) rollback(
 	ctx context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error,
 ) (api.RollbackResult, error) {
 	var res api.RollbackResult
-	f, engine, p, err := s.resolveTarget(r.Target)
+	f, engine, p, err := s.resolve(r.Target)
 	if err != nil {
 		return res, err
 	}
@@ -54,12 +45,16 @@ func (s *Service) rollback(
 		return res, err
 	}
 	defer v.Close()
-	target, err := s.resolver.Resolve(v, f, p, r.Rev)
+	folderView := v.In(f.ID)
+	head, err := folderView.Head()
 	if err != nil {
 		return res, err
 	}
-	folderView := v.In(f.ID)
-	head, err := folderView.Head()
+	p, named, err := locate(folderView, r.Target, p, head.Revision)
+	if err != nil {
+		return res, err
+	}
+	target, err := s.resolver.Resolve(v, f, p, r.Rev)
 	if err != nil {
 		return res, err
 	}
@@ -77,6 +72,24 @@ func (s *Service) rollback(
 	if err != nil {
 		return res, err
 	}
+	diverted := target.Path != p
+	from, to, err := restoredFile(folderView, named, target.Revision)
+	if err != nil {
+		return res, err
+	}
+	follows := false // whether the path alone would lead to another result
+	if from != "" && !diverted {
+		follows = from != source || to != p
+		source = from
+		p = to
+	}
+	if named.State == entry.Deleted && named.Kind == entry.Dir {
+		// A rollback goes by paths, and would make the old directory again.
+		if revisions.PlaceNow(folderView.Entries(), named.ID, named.Revision-1) != p {
+			return res, api.ErrEntryGone()
+		}
+	}
+	res.Path, res.PathB64 = api.EncodePath(string(p))
 	purged, err := countPurged(folderView, f, source, target.Revision, head.Revision)
 	if err != nil {
 		return res, err
@@ -96,7 +109,6 @@ func (s *Service) rollback(
 	}
 	// A save that ended up at another path has to be copied to p. No command does that, so it takes a
 	// local edit, which only a machine that sends its edits can make.
-	diverted := target.Path != p
 	copiesLocally := diverted && engine != nil && engine.Editor().SendsEdits() && !r.DryRun
 	suspendShares := func(byPath bool) error {
 		entries, err := rollbackStandIns(v, f.ID, p, source, target.Revision, head.Revision, changes, byPath)
@@ -135,14 +147,17 @@ func (s *Service) rollback(
 		if err := tallyRollback(folderView, changes, target.Revision, head.Revision, &res); err != nil {
 			return res, err
 		}
-		res.Revision, err = s.delegate.saveEdits(ctx, folderView, target.Revision, changes)
+		res.Revision, err = s.delegate.saveEdits(ctx, s.key, folderView, target.Revision, changes)
 		res.OnDisk = true // A share sees history itself.
 		return res, err
 	}
 	// The command names the target, not the changes, which the state machine computes when it applies it.
 	cmd := command.RollbackCmd{
 		Folder: f.ID, Path: p, Target: target.Revision, TargetHash: target.Hash.Prefix(), Message: r.Message,
-		Reopen: true,
+		Reopen: true, Follow: follows, Key: s.key,
+	}
+	if follows && !named.IsLive() {
+		cmd.Undelete = []id.Path{source}
 	}
 	commit, err := s.submitRollback(ctx, by, "roll back", r.Target, cmd)
 	if err != nil {
@@ -366,6 +381,9 @@ func rollbackEdits(
 		then.Entry = revisions.EntryAt(then, target)
 		if now.Entry.Equivalent(then.Entry) {
 			return nil
+		}
+		if err := missingParents(v, p, head, report); err != nil {
+			return err
 		}
 		return report(p, now.Entry, then.Entry)
 	}

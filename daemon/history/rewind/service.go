@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // RestoreChecker reports whether the content needed for a rollback still exists.
@@ -53,6 +54,10 @@ type Service struct {
 	guest          *guestgate.Policy
 	// delegate is nil unless the Service is from OnBehalfOf.
 	delegate *delegate
+	// requests is nil if delegate is not.
+	requests *requests
+	// key is zero unless the Service is from withKey.
+	key command.Key
 }
 
 // New returns a Service.
@@ -67,5 +72,6 @@ func New(o Options) *Service {
 		checker:        o.Checker,
 		hasCheckpoints: o.HasCheckpoints,
 		guest:          o.Guest,
+		requests:       new(requests),
 	}
 }

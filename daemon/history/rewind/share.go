@@ -16,8 +16,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-// CommitFunc commits changes as one save of a share. It returns the new revision, or 0 if they had no effect.
-type CommitFunc func(context.Context, []entry.Change) (id.Revision, error)
+// CommitFunc commits changes as one save of a share, with a key that may be zero. It returns the new revision, or 0
+// if they had no effect.
+type CommitFunc func(context.Context, command.Key, []entry.Change) (id.Revision, error)
 
 // delegate is the device or login for which a Service acts.
 type delegate struct {
@@ -64,7 +65,7 @@ func errTooManyForShare() error {
 }
 
 // save commits changes that were planned on head.
-func (d *delegate) save(ctx context.Context, head *history.Tree, changes []entry.Change) (uint64, error) {
+func (d *delegate) save(ctx context.Context, key command.Key, head *history.Tree, changes []entry.Change) (uint64, error) {
 	replaceUnrevivable(head, changes)
 	if err := head.Err(); err != nil {
 		return 0, err
@@ -75,7 +76,7 @@ func (d *delegate) save(ctx context.Context, head *history.Tree, changes []entry
 	if !fitsOneCommit(changes) {
 		return 0, errTooManyForShare()
 	}
-	revision, err := d.commit(ctx, changes)
+	revision, err := d.commit(ctx, key, changes)
 	return uint64(revision), err
 }
 
@@ -100,7 +101,7 @@ func replaceUnrevivable(head *history.Tree, changes []entry.Change) {
 
 // saveEdits commits edits that bring back what existed at the revision from, or last before it.
 func (d *delegate) saveEdits(
-	ctx context.Context, v *meta.FolderView, from id.Revision, edits editList,
+	ctx context.Context, key command.Key, v *meta.FolderView, from id.Revision, edits editList,
 ) (revision uint64, _ error) {
 	t := editTranslator{
 		tree: v.Entries(), from: from, newID: workspace.NewIDs(), now: entry.TimeOf(time.Now()),
@@ -113,7 +114,7 @@ func (d *delegate) saveEdits(
 	if err != nil {
 		return 0, err
 	}
-	return d.save(ctx, t.tree, t.changes)
+	return d.save(ctx, key, t.tree, t.changes)
 }
 
 // editTranslator turns edits of paths into changes of entries.

@@ -35,15 +35,10 @@ const (
 	maxUndeletePaths = 10_000
 )
 
-// Undelete recovers the last retained version of the deleted paths at or below the target. With
-// r.DryRun it emits them instead, parents first.
-//
-// It skips paths that exist on this node's disk, and the state machine skips those that exist when
-// the command is applied. It may create several revisions, which remain if a later one fails.
-func (s *Service) Undelete(
+func (s *Service) undelete(
 	ctx context.Context, r api.UndeleteRequest, emit func(api.RollbackChange) error,
 ) (api.UndeleteResult, error) {
-	f, e, p, err := s.resolveTarget(r.Target)
+	f, e, p, err := s.resolve(r.Target)
 	if err != nil {
 		return api.UndeleteResult{}, err
 	}
@@ -82,17 +77,19 @@ func (s *Service) Undelete(
 	plan.limits = s.guestLimits(v, f.ID, e)
 	plan.head = head.Revision
 	plan.res.Previous = revisions.PublicNumber(folderView, head.Revision)
-	self, _, err := folderView.At(p, head.Revision)
+	plan.follows = s.followsMoves()
+	self, listed, err := plan.findTarget()
 	if err != nil {
 		return plan.res, err
 	}
+	p = plan.target
 	if p != "" && self.Revision == 0 {
 		return plan.res, s.resolver.NotExistError(v, f, p, head.Revision)
 	}
 	if err := plan.add(self); err != nil {
 		return plan.res, err
 	}
-	err = folderView.List(meta.ListRange{Dir: p, Recursive: true}, head.Revision, func(x meta.Version) error {
+	err = folderView.List(meta.ListRange{Dir: p, Recursive: true}, listed, func(x meta.Version) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -153,7 +150,7 @@ func (s *Service) Undelete(
 		return plan.res, err
 	}
 	if s.delegate != nil {
-		plan.res.Revision, err = s.delegate.saveEdits(ctx, folderView, head.Revision, listOf(plan.edits))
+		plan.res.Revision, err = s.delegate.saveEdits(ctx, s.key, folderView, head.Revision, listOf(plan.edits))
 		plan.res.OnDisk = true // A share sees history itself.
 		return plan.res, err
 	}
@@ -166,7 +163,9 @@ func (s *Service) commitUndelete(
 	const op = "undelete"
 	res := plan.res
 	res.Changes = 0
-	for _, cmd := range undeleteCommands(plan.paths) {
+	cmds := undeleteCommands(plan.paths)
+	cmds[len(cmds)-1].Key = s.key // A repeat finishes a request that was interrupted before that.
+	for _, cmd := range cmds {
 		target, _, err := plan.folder.Commit(cmd.Target)
 		if err != nil {
 			return res, err
@@ -175,6 +174,7 @@ func (s *Service) commitUndelete(
 		cmd.TargetHash = target.Hash.Prefix()
 		cmd.Message = "(undelete)"
 		cmd.Reopen = true
+		cmd.Follow = plan.follows
 		c, err := s.submitRollback(ctx, by, op, plan.req.Target, cmd)
 		if err != nil {
 			return res, err
@@ -220,10 +220,30 @@ type undeletePlan struct {
 	paths []revisions.Deletion
 	res   api.UndeleteResult
 
+	// follows is set if paths come back in their directories, wherever those are now.
+	follows bool
+
 	needsEdits bool
 	edits      []folder.Edit // collected only if needsEdits
 
 	targetDiscarded bool // the user asked for a discarded conflict version by name
+}
+
+// findTarget locates the target, and returns its newest version and the revision in which to look for deletions below
+// it. That is the head, unless the request names a deleted entry whose path another has had since.
+func (u *undeletePlan) findTarget() (self meta.Version, listed id.Revision, err error) {
+	p, named, err := locate(u.folder, u.req.Target, u.target, u.head)
+	if err != nil {
+		return self, 0, err
+	}
+	u.target = p
+	u.res.Path, u.res.PathB64 = api.EncodePath(string(p))
+	self, _, err = u.folder.At(p, u.head)
+	if err != nil || named.State != entry.Deleted || self.ID == named.ID {
+		return self, u.head, err
+	}
+	self, _, err = u.folder.At(p, named.Revision)
+	return self, named.Revision, err
 }
 
 // size returns roughly how many paths a plan with limits holds in memory.
@@ -243,6 +263,9 @@ func (u *undeletePlan) add(newest meta.Version) error {
 		return err
 	}
 	if !ok {
+		return nil
+	}
+	if u.follows && u.tree.Head(deletion.Last.ID).IsLive() { // It has come back at another path.
 		return nil
 	}
 	// What a program created and deleted while saving is not something that the user has lost.
@@ -282,31 +305,61 @@ func (u *undeletePlan) add(newest meta.Version) error {
 		u.res.Older++
 		return nil
 	}
-	if u.limits != nil && u.limits.forbidsRestoring(newest.Path, deletion.Last.Entry, deletion.Until) {
-		u.limits.left[newest.Path] = true
-		return nil
+	return u.place(deletion)
+}
+
+// place plans to recover a path, unless it is forbidden or something is in the way.
+func (u *undeletePlan) place(deletion revisions.Deletion) error {
+	from, value := deletion.Last.Path, deletion.Last.Entry
+	to := from
+	if u.follows {
+		to = revisions.PlaceNow(u.tree, deletion.Last.ID, deletion.Until)
+	}
+	if from == u.target {
+		u.res.Path, u.res.PathB64 = api.EncodePath(string(to))
+	}
+	if u.limits != nil {
+		if u.limits.forbidsRestoring(from, value, deletion.Until) || u.limits.forbids(to, value) {
+			u.limits.left[to] = true
+			return nil
+		}
+	}
+	parent, err := u.dir(to.Dir())
+	if err != nil {
+		return err
+	}
+	occupant, _, err := u.folder.At(to, u.head)
+	if err != nil {
+		return err
 	}
 	// The disk may have something that history does not know, such as an ignored file. It is never replaced,
 	// but a directory that is already there can take the recovered children.
 	isDir := deletion.Last.Entry.Kind == entry.Dir
 	var onDisk fs.FileInfo
 	if !parent.occupied {
-		if onDisk, err = u.stat(newest.Path); err != nil {
+		if onDisk, err = u.stat(to); err != nil {
 			return err
 		}
 	}
 	reusesDir := isDir && onDisk != nil && onDisk.IsDir()
 	inTheWay := onDisk != nil && !reusesDir
-	if parent.occupied || inTheWay || meta.IsDisplaced(u.tree, newest.Path, deletion.Until) {
+	if planned := u.dirs[to]; planned != nil && !parent.occupied { // Entries of several old paths can lead here.
+		fillsDir := planned.exists && !isDir
+		inTheWay = inTheWay || planned.occupied || fillsDir
+	}
+	if occupant.Entry.Exists() {
+		inTheWay = inTheWay || !isDir || occupant.Entry.Kind != entry.Dir
+	}
+	if parent.occupied || inTheWay || meta.IsDisplaced(u.tree, from, deletion.Until) {
 		u.res.Occupied++
 		return nil
 	}
 	u.paths = append(u.paths, deletion)
 	if isDir {
-		return u.createDir(newest.Path, deletion.Until)
+		return u.createDir(to, from, deletion.Until)
 	}
-	u.dirs[newest.Path] = &plannedDir{occupied: true} // it may once have been a directory
-	return u.create(newest.Path, deletion.Last.Entry, deletion.Until)
+	u.dirs[to] = &plannedDir{occupied: true} // it may once have been a directory
+	return u.create(to, from, value, deletion.Until)
 }
 
 // dir returns the state of p as a parent.
@@ -347,7 +400,8 @@ func (u *undeletePlan) dir(p id.Path) (*plannedDir, error) {
 	return d, nil
 }
 
-func (u *undeletePlan) createDir(p id.Path, at id.Revision) error {
+// createDir is create for a directory, unless that exists.
+func (u *undeletePlan) createDir(p, from id.Path, at id.Revision) error {
 	d, err := u.dir(p)
 	if err != nil {
 		return err
@@ -356,16 +410,16 @@ func (u *undeletePlan) createDir(p id.Path, at id.Revision) error {
 		return nil
 	}
 	d.exists = true
-	then, _, err := u.folder.At(p, at)
+	then, _, err := u.folder.At(from, at)
 	if err != nil {
 		return err
 	}
-	return u.create(p, then.Entry, at)
+	return u.create(p, from, then.Entry, at)
 }
 
-// create reports that p and its missing parents will be created as they were at a revision.
-func (u *undeletePlan) create(p id.Path, e entry.Entry, at id.Revision) error {
-	if err := u.createDir(p.Dir(), at); err != nil {
+// create reports that p and its missing parents will be created as from and its parents were at a revision.
+func (u *undeletePlan) create(p, from id.Path, e entry.Entry, at id.Revision) error {
+	if err := u.createDir(p.Dir(), from.Dir(), at); err != nil {
 		return err
 	}
 	u.res.Changes++

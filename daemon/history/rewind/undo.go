@@ -23,25 +23,6 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Undo takes back one change as a new revision, and keeps all later ones. It then emits the paths that
-// it left alone, followed by those that it changed. Without a quorum, it edits the local files or queues a save.
-//
-// Local edits are saved first. The revision is a transaction, so it cannot replace a concurrent change.
-func (s *Service) Undo(
-	ctx context.Context, r api.UndoRequest, emit func(api.RollbackChange) error,
-) (api.UndoResult, error) {
-	res, list, err := s.undo(ctx, r)
-	if err != nil {
-		return res, revisions.PointToCheckpoints(err, s.hasCheckpoints)
-	}
-	for _, c := range list {
-		if err := emit(c); err != nil {
-			return res, err
-		}
-	}
-	return res, nil
-}
-
 func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, []api.RollbackChange, error) {
 	res := api.UndoResult{DryRun: r.DryRun, Counts: map[string]uint64{}}
 	f, e, p, err := s.resolveTarget(r.Target)
@@ -145,7 +126,7 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 		return res, nil, err
 	}
 	cmd := command.CommitCmd{
-		Folder: f.ID, Origin: command.OriginTransaction, Undoes: undone.Revision,
+		Folder: f.ID, Origin: command.OriginTransaction, Undoes: undone.Revision, Key: s.key,
 		Changes: plan.changes(entry.TimeOf(time.Now())),
 	}
 	if err := plan.tree.Err(); err != nil {
@@ -162,7 +143,7 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 		return res, nil, err
 	}
 	if s.delegate != nil {
-		res.Revision, err = s.delegate.save(ctx, plan.tree, cmd.Changes)
+		res.Revision, err = s.delegate.save(ctx, s.key, plan.tree, cmd.Changes)
 		res.OnDisk = true // A share sees history itself.
 	} else {
 		err = s.commitUndo(ctx, by, cmd, &res)

@@ -40,7 +40,7 @@ func (s *Service) appendUndo(f meta.Folder, plan *undoPlan, res *api.UndoResult)
 	if !fitsOneCommit(changes) {
 		return s.quorum.CommitError("undo so large a change", cluster.ErrNoQuorum, "nothing was undone")
 	}
-	if err := s.authors.Append(f.ID, changes); err != nil {
+	if err := s.authors.Append(f.ID, s.key, changes); err != nil {
 		return err
 	}
 	revision, err := s.queuedHead(f.ID)

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/history/rewind"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -83,7 +84,7 @@ func (o historyOperations) undo(
 	if err != nil {
 		return api.UndoResult{}, err
 	}
-	request := api.UndoRequest{Target: target, Rev: r.Rev, DryRun: r.DryRun, IfUnchangedSince: r.IfUnchangedSince}
+	request := api.UndoRequest{Key: r.Key, Target: target, Rev: r.Rev, DryRun: r.DryRun, IfUnchangedSince: r.IfUnchangedSince}
 	return rewindAs(ctx, a, func(s *rewind.Service) (api.UndoResult, error) {
 		return s.Undo(ctx, request, guarded(a, emit))
 	})
@@ -96,7 +97,7 @@ func (o historyOperations) undelete(
 	if err != nil {
 		return api.UndeleteResult{}, err
 	}
-	request := api.UndeleteRequest{Target: target, All: r.All, Since: r.Since, DryRun: r.DryRun}
+	request := api.UndeleteRequest{Key: r.Key, Target: target, All: r.All, Since: r.Since, DryRun: r.DryRun}
 	return rewindAs(ctx, a, func(s *rewind.Service) (api.UndeleteResult, error) {
 		return s.Undelete(ctx, request, guarded(a, emit))
 	})
@@ -109,7 +110,9 @@ func (o historyOperations) rollback(
 	if err != nil {
 		return api.RollbackResult{}, err
 	}
-	request := api.RollbackRequest{Target: target, Rev: r.Rev, DryRun: r.DryRun, IfUnchangedSince: r.IfUnchangedSince}
+	request := api.RollbackRequest{
+		Key: r.Key, Target: target, Rev: r.Rev, DryRun: r.DryRun, IfUnchangedSince: r.IfUnchangedSince,
+	}
 	return rewindAs(ctx, a, func(s *rewind.Service) (api.RollbackResult, error) {
 		return s.Rollback(ctx, request, guarded(a, emit))
 	})
@@ -124,12 +127,15 @@ func (o historyOperations) undoOwn(
 	if err != nil {
 		return api.UndoResult{}, err
 	}
+	if r.Target.Entry != "" {
+		return api.UndoResult{}, ErrNotOffered
+	}
 	if r.Rev == nil || r.Rev.Kind != api.RevNumber {
 		return api.UndoResult{}, errNotUndoable
 	}
 	request := api.UndoRequest{
 		Target: api.Target{Folder: a.folder}, Rev: &api.Rev{Kind: api.RevNumber, Number: r.Rev.Number},
-		DryRun: r.DryRun,
+		DryRun: r.DryRun, Key: r.Key,
 	}
 	result, err := rewindAs(ctx, a, func(s *rewind.Service) (api.UndoResult, error) {
 		if err := a.look(func(s *sight) error { return s.checkUndoable(id.Revision(r.Rev.Number)) }); err != nil {
@@ -184,13 +190,18 @@ func rewindAs[Result any](ctx context.Context, a *Access, fn func(*rewind.Servic
 		return none, err
 	}
 	paths := a.share.PathsAt(a.shares.opts.Receiver.Level())
-	result, err := fn(a.shares.opts.Rewind.OnBehalfOf(a.share, paths, a.restore))
+	result, err := fn(a.shares.opts.Rewind.OnBehalfOf(a.share, paths, a.restoreWithKey))
 	return result, a.explainFull(err)
 }
 
 // restore commits changes whose content, if they have any, comes from history.
 func (a *Access) restore(ctx context.Context, changes []entry.Change) (id.Revision, error) {
-	to := &committer{access: a, share: a.share, room: -1}
+	return a.restoreWithKey(ctx, command.Key{}, changes)
+}
+
+// restoreWithKey is like restore for a request, whose key may be zero.
+func (a *Access) restoreWithKey(ctx context.Context, key command.Key, changes []entry.Change) (id.Revision, error) {
+	to := &committer{access: a, share: a.share, room: -1, key: key}
 	if err := a.look(func(s *sight) error { return s.checkPlan(changes) }); err != nil {
 		return 0, err
 	}
