@@ -29,9 +29,9 @@ func libraryConfig(self id.Node, t Timings, log *slog.Logger) *raft.Config {
 	c.LeaderLeaseTimeout = t.Heartbeat
 	c.CommitTimeout = t.Commit
 	c.MaxAppendEntries = raftnet.MaxAppend
-	// With BatchApplyCh, the futures of entries still buffered at shutdown never complete.
-	// Concurrent proposals are batched without it.
-	c.BatchApplyCh = false
+	// An entry then has its place in line as soon as ApplyLog returns, so the next of its lane can join the same write.
+	// The futures of entries that are still in line at shutdown never complete; see lifetime.drain.
+	c.BatchApplyCh = true
 	// A removed node stays up as a follower. The daemon decides what happens next.
 	c.ShutdownOnRemove = false
 	// Disable the library's entry-count trigger. The snapshotter triggers by size and age.

@@ -268,7 +268,7 @@ func TestNudgeAfterEmptyEntry(t *testing.T) {
 			t.Fatal(err)
 		}
 		start := time.Now()
-		if _, err := l.node.proposer.append(context.Background(), entries[0], false); err != nil {
+		if _, err := l.node.proposer.append(context.Background(), entries[0]); err != nil {
 			t.Fatal(err)
 		}
 		l.node.nudger.appendEmpty()

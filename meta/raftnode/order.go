@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -13,29 +12,24 @@ import (
 // would refuse it and all that follow, and their sender would repeat them one at a time. This file makes
 // that rare. Correctness does not depend on it.
 
-const (
-	// orderPatience limits how long a proposal waits for its predecessor, which may never come.
-	orderPatience = 250 * time.Millisecond
-	// orderLead is how long an entry is given to get in line for Raft's next write. Waiting until Raft has
-	// taken it would leave the line empty, and each entry would need a write of its own.
-	orderLead = time.Millisecond
-)
+// orderPatience limits how long a proposal waits for its predecessor, which may never come.
+const orderPatience = 250 * time.Millisecond
 
-// appending has the proposals that are on their way into the log. It is safe for concurrent use, and
+// appending has the proposals that are in line for the log, or have yet to be applied. It is safe for concurrent use, and
 // its zero value is ready.
 type appending struct {
-	mu    sync.Mutex
-	since map[meta.Envelope]time.Time
-	added chan struct{} // closed by add; nil if nobody has asked for it
+	mu     sync.Mutex
+	inLine map[meta.Envelope]bool
+	added  chan struct{} // closed by add; nil if nobody has asked for it
 }
 
 func (a *appending) add(env meta.Envelope) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.since == nil {
-		a.since = map[meta.Envelope]time.Time{}
+	if a.inLine == nil {
+		a.inLine = map[meta.Envelope]bool{}
 	}
-	a.since[env] = time.Now()
+	a.inLine[env] = true
 	if a.added != nil {
 		close(a.added)
 		a.added = nil
@@ -45,17 +39,17 @@ func (a *appending) add(env meta.Envelope) {
 func (a *appending) remove(env meta.Envelope) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	delete(a.since, env)
+	delete(a.inLine, env)
 }
 
-// find returns when a proposal was added, or zero, and a channel that the next call of add closes.
-func (a *appending) find(env meta.Envelope) (since time.Time, added <-chan struct{}) {
+// find reports whether a proposal is in line, and returns a channel that the next call of add closes.
+func (a *appending) find(env meta.Envelope) (inLine bool, added <-chan struct{}) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.added == nil {
 		a.added = make(chan struct{})
 	}
-	return a.since[env], a.added
+	return a.inLine[env], a.added
 }
 
 // awaitPredecessor waits until the previous proposal of a lane is ahead of env, for at most orderPatience.
@@ -68,9 +62,9 @@ func (p *proposer) awaitPredecessor(ctx context.Context, env meta.Envelope) erro
 	patience := time.NewTimer(orderPatience)
 	defer patience.Stop()
 	for {
-		since, added := p.appending.find(previous) // first, because it is removed after it has been applied
-		if !since.IsZero() {
-			return ctxutil.Sleep(ctx, orderLead-time.Since(since))
+		inLine, added := p.appending.find(previous) // first, because it is removed after it has been applied
+		if inLine {
+			return nil
 		}
 		_, applied, err := p.m.Outcome(previous)
 		if err != nil || applied {

@@ -88,15 +88,20 @@ func (p *proposer) propose(ctx context.Context, env meta.Envelope, body command.
 	defer p.appending.remove(env)
 	var index uint64
 	for i, data := range entries {
+		e, err := p.append(ctx, data)
+		if err != nil {
+			// Parts that were already appended have no effect without the last one.
+			return meta.Outcome{}, fmt.Errorf("propose: %w", err)
+		}
 		isLast := i == len(entries)-1
 		if isLast { // the next proposal of the lane may now get in line
 			p.appending.add(env)
 		}
 		// Entries are applied in order, so waiting for one waits for all before it.
-		wait := isLast || i%partsInFlight == partsInFlight-1
-		if index, err = p.append(ctx, data, wait); err != nil {
-			// Parts that were already appended have no effect without the last one.
-			return meta.Outcome{}, fmt.Errorf("propose: %w", err)
+		if isLast || i%partsInFlight == partsInFlight-1 {
+			if index, err = p.await(ctx, e); err != nil {
+				return meta.Outcome{}, fmt.Errorf("propose: %w", err)
+			}
 		}
 	}
 	return p.outcome(env, body, index)
@@ -118,11 +123,16 @@ func (p *proposer) entries(ctx context.Context, env meta.Envelope, body command.
 	return p.m.LogEntries(env, body, p.now())
 }
 
-// append appends one entry. If wait is true, it waits until the entry is applied and returns
-// its index. Otherwise it returns 0 immediately.
-func (p *proposer) append(ctx context.Context, data []byte, wait bool) (uint64, error) {
+// pendingEntry is an entry that is in line for the log. done receives once it has been applied, or has failed.
+type pendingEntry struct {
+	future raft.ApplyFuture
+	done   <-chan error
+}
+
+// append puts one entry in line for the log.
+func (p *proposer) append(ctx context.Context, data []byte) (pendingEntry, error) {
 	if !p.life.addInflight() {
-		return 0, ErrStopped
+		return pendingEntry{}, ErrStopped
 	}
 	timeout := enqueueTimeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -140,15 +150,17 @@ func (p *proposer) append(ctx context.Context, data []byte, wait bool) (uint64, 
 		}
 		done <- err
 	}()
-	if !wait {
-		return 0, nil
-	}
+	return pendingEntry{future: future, done: done}, nil
+}
+
+// await waits until an entry is applied, and returns its index.
+func (p *proposer) await(ctx context.Context, e pendingEntry) (uint64, error) {
 	select {
-	case err := <-done:
+	case err := <-e.done:
 		if err != nil {
 			return 0, p.translateError(err)
 		}
-		return future.Index(), nil
+		return e.future.Index(), nil
 	case <-ctx.Done():
 		return 0, fmt.Errorf("%w: %w", ErrUnknown, context.Cause(ctx))
 	case <-p.life.stopped:
@@ -196,7 +208,11 @@ func (p *proposer) barrier(ctx context.Context) error {
 	if !isLeader(p.raft) {
 		return notLeader(p.raft)
 	}
-	if _, err := p.append(ctx, nil, true); err != nil {
+	e, err := p.append(ctx, nil)
+	if err != nil {
+		return fmt.Errorf("barrier: %w", err)
+	}
+	if _, err := p.await(ctx, e); err != nil {
 		return fmt.Errorf("barrier: %w", err)
 	}
 	return nil
