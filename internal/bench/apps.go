@@ -289,21 +289,13 @@ func (u appUploads) rcloneToRclone(ctx context.Context, name string, flags ...st
 	if err != nil {
 		return 0, err
 	}
-	port, err := freePort()
-	if err != nil {
-		return 0, err
-	}
-	address := fmt.Sprint("127.0.0.1:", port)
-	server, err := startDaemon(u.r.dir, "rclone-serve.log", nil, "rclone", "serve", "webdav", "--config=", "--addr", address, dir)
-	if err != nil {
-		return 0, err
-	}
+	server, address, err := serveWithRclone(ctx, u.r, dir)
 	defer server.stop()
-	if err := waitForPort(ctx, port); err != nil {
+	if err != nil {
 		return 0, err
 	}
 	return u.measure(ctx, name, filepath.Join(dir, "rclone"), func(ctx context.Context) error {
-		return u.rcloneCopy(ctx, "http://"+address, flags...)
+		return u.rcloneCopy(ctx, address, flags...)
 	})
 }
 

@@ -54,6 +54,7 @@
 //	W26  the same, and a 128 MiB file, at 20 Mbit/s and 600 ms instead
 //	W27  the requests of a sync by nextcloudcmd, with nothing to do and after one edit, with 1,000 and 100,000 files
 //	W28  a first upload of 5,000 files of 4 KiB by nextcloudcmd, as a ratio to rclone copy to "rclone serve webdav"
+//	W28b six writers that each PUT 1,000 files of 4 KiB: the flushes and CPU time of a PUT; needs rclone and strace
 //	W29  the Photos page's first screen and a jump, with 100,000 photos as a ratio to 1,000, and its memory; needs chromium
 //	W29b edits while a server makes thumbnails, as a ratio to edits afterwards
 //	W30  a server with 100 people and 300 apps: its CPU time while they poll, and one person's saves while 20 import

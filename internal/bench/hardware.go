@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -28,6 +27,8 @@ const (
 type hardware struct {
 	link       *harness.WAN
 	flushDelay time.Duration
+	// alone leaves out the second node. Only Lockstep supports it.
+	alone bool
 }
 
 // A pairStarter is a tool whose daemons can run on simulated hardware.
@@ -72,12 +73,7 @@ func slowDiskScenario() scenario {
 	return scenario{
 		name: "slow disk", workloads: []string{"W25"}, tools: []string{"lockstep", "syncthing"}, onRequest: true,
 		hardware: &hardware{flushDelay: slowFlush},
-		prepare: func(*bench) error {
-			if reason := missingProgram("strace"); reason != "" {
-				return errors.New(reason)
-			}
-			return nil
-		},
+		prepare:  needProgram("strace"),
 		steps: []step{
 			warmUp,
 			limited("W25", "edit, p50", "ms", editsOnSlowDisk),

@@ -97,6 +97,7 @@ func scenarios() []scenario {
 		appRequestsScenario(),
 		libraryScenario(),
 		appUploadScenario(),
+		smallSavesScenario(), smallSaveFlushesScenario(),
 		galleryScenario(),
 		thumbnailLoadScenario(),
 		peopleScenario(),

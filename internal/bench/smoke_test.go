@@ -22,7 +22,7 @@ func TestSmoke(t *testing.T) {
 	dir := t.TempDir()
 	lines := filepath.Join(dir, "figures.jsonl")
 	cmd := exec.Command("go", "run", ".", "-runs", "1", "-scale", "0.002", "-tools", "cp,floor,lockstep", "-dir", dir, "-json", lines, "-image", "2",
-		"-workloads", "W1,W3,W4,W4b,W5,W7,W7c,W9,W10,W12,W12b,W13,W16,W17,W18,W19,W20,W22,W22b,W23,W24,W25,W26,W27,W28,W30")
+		"-workloads", "W1,W3,W4,W4b,W5,W7,W7c,W9,W10,W12,W12b,W13,W16,W17,W18,W19,W20,W22,W22b,W23,W24,W25,W26,W27,W28,W28b,W30")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -58,8 +58,10 @@ func TestSmoke(t *testing.T) {
 			t.Errorf("no result for %s in\n%s", want, out)
 		}
 	}
-	if !have["W25 lockstep"] && missingProgram("strace") == "" {
-		t.Errorf("no result for W25 in\n%s", out)
+	for _, want := range []string{"W25 lockstep", "W28b lockstep"} {
+		if !have[want] && missingProgram("strace") == "" {
+			t.Errorf("no result for %s in\n%s", want, out)
+		}
 	}
 	for _, want := range []string{"W27 lockstep", "W28 lockstep"} {
 		if !have[want] && needAppPrograms(nil) == nil {

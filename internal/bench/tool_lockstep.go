@@ -45,7 +45,11 @@ func (lockstepTool) startPair(ctx context.Context, b *bench, dir string, on hard
 	if on.link != nil {
 		return s, startOnLink(ctx, c, *on.link, api.RouteDirect)
 	}
-	if err := addNodes(ctx, c, 2); err != nil {
+	nodes := 2
+	if on.alone {
+		nodes = 1
+	}
+	if err := addNodes(ctx, c, nodes); err != nil {
 		return s, err
 	}
 	return s, c.Share(ctx, folderName)
