@@ -52,7 +52,7 @@ type Absorbed struct {
 //
 // m must be a scratch copy that nothing else uses. After an error it must be discarded.
 func (m *StateMachine) Absorb(b Branch, now time.Time) (Absorbed, error) {
-	db, release := m.dbs.Acquire()
+	db, release := m.acquireToWrite()
 	defer release()
 	base := m.View()
 	defer base.Close()
@@ -213,7 +213,7 @@ type Resumption struct {
 //
 // m must be a scratch copy that nothing else uses. After an error it must be discarded.
 func (m *StateMachine) SkipTo(r Resumption) error {
-	db, release := m.dbs.Acquire()
+	db, release := m.acquireToWrite()
 	defer release()
 	t := newTxn(db, m.limit)
 	defer func() { t.batch.Discard() }()

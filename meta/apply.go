@@ -21,7 +21,7 @@ func badEntry(err error) error { return fmt.Errorf("%w: %w", ErrBadEntry, err) }
 // Reload rereads the state after the database has been replaced, and removes any partial commit
 // left by a crash.
 func (m *StateMachine) Reload() error {
-	db, release := m.dbs.Acquire()
+	db, release := m.acquireToWrite()
 	defer release()
 	d := reader{db}
 	n, err := d.applied()
@@ -56,6 +56,7 @@ func (m *StateMachine) ApplyBatch(entries []IndexedEntry) error {
 	if broken != nil {
 		return fmt.Errorf("state machine stopped after an earlier error: %w", broken)
 	}
+	cache := m.cache.Swap(nil) // Views that are opened meanwhile may see any prefix of the entries.
 	db, release := m.dbs.Acquire()
 	defer release()
 	t := newTxn(db, m.limit)
@@ -96,6 +97,7 @@ func (m *StateMachine) ApplyBatch(entries []IndexedEntry) error {
 		m.broken = err
 		return err
 	}
+	m.cache.Store(cache.next(db, t))
 	changed := applied != m.applied
 	m.applied = applied
 	for _, r := range results {

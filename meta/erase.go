@@ -88,7 +88,7 @@ func (v *View) HasErased(current *View, e Erasure) (bool, error) {
 
 // Erase durably erases s from m, which must be an old copy of the state that applies no log.
 func (m *StateMachine) Erase(s Selection) error {
-	db, release := m.dbs.Acquire()
+	db, release := m.acquireToWrite()
 	defer release()
 	v := m.View()
 	defer v.Close()

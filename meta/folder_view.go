@@ -57,6 +57,9 @@ func cached[T any](load func() (T, error)) func() (T, error) {
 // ID returns the folder's ID.
 func (v *FolderView) ID() id.Folder { return v.folder }
 
+// HeadRevision returns the Revision of Head, and costs less.
+func (v *FolderView) HeadRevision() (id.Revision, error) { return v.head() }
+
 // Head returns the folder's newest commit. Its Revision is 0 if the folder has no commits.
 func (v *FolderView) Head() (Commit, error) {
 	head, err := v.head()

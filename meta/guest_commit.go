@@ -71,10 +71,6 @@ func (w shareWriter) guestCommit(e logEntry, cmd command.GuestCommitCmd) (Outcom
 		return Outcome{Kind: Unchanged}, nil
 	case s.State(e.timestamp()) != ShareActive:
 		return refused(ReasonShareEnded), nil
-	case !s.Write || s.Revision != 0:
-		return refused(ReasonReadOnly), nil
-	case !s.affords(charge):
-		return refused(ReasonOverQuota), nil
 	}
 
 	e.env = Envelope{Node: s.Guest, Lane: s.Folder}
@@ -84,11 +80,15 @@ func (w shareWriter) guestCommit(e logEntry, cmd command.GuestCommitCmd) (Outcom
 	}
 	paths.beforeNameChecks = !cmd.CheckNames
 	paths.beforePathChecks = !cmd.CheckPaths
+	rights := Rights{Share: s, Paths: paths, Shares: w.txn.shares()}
+	if _, refusal := rights.decide(nil, nil, charge); refusal.Lacks != 0 {
+		return refused("%s", refusal.reason()), nil
+	}
 	var save guestSave
 	out, err := w.revisions.runCommit(e, header, func(c *commit) error {
 		lookback := maxGuestLookback / max(len(cmd.Changes), 256)
 		tree := &guestTree{Tree: c.base, share: s, lookback: lookback}
-		save = guestSave{c: c, tree: tree, paths: paths, least: overhead}
+		save = guestSave{c: c, tree: tree, rights: rights, least: overhead}
 		return save.apply(cmd.Changes)
 	})
 	if err != nil || out.Kind == Refused {
@@ -104,14 +104,12 @@ func (w shareWriter) guestCommit(e logEntry, cmd command.GuestCommitCmd) (Outcom
 	return out, nil
 }
 
-func (s Share) affords(charge int64) bool { return s.Quota == 0 || charge <= s.Quota-s.Used }
-
 // guestSave applies one GuestCommitCmd. It completes the changes, runs the ordinary rules on what the guest
 // can see, and then judges their result, so it does not matter by which route a change has its effect.
 type guestSave struct {
-	c     *commit
-	tree  *guestTree
-	paths GuestPaths
+	c      *commit
+	tree   *guestTree
+	rights Rights
 	// available has the content that the guest has supplied, or has shown that it can read.
 	available map[entry.Content]bool
 	// targets has the entries that the changes so far will be merged with.
@@ -121,11 +119,6 @@ type guestSave struct {
 	forbidden id.Path
 	// least is the lowest possible charge: the overhead, and the growth of each file.
 	least int64
-}
-
-func (g *guestSave) forbid(p id.Path) error {
-	g.forbidden = p
-	return refusalError(ReasonForbidden)
 }
 
 func (g *guestSave) apply(proposed []entry.Change) error {
@@ -148,11 +141,10 @@ func (g *guestSave) apply(proposed []entry.Change) error {
 	if err != nil {
 		return err
 	}
-	if result.Versions, err = g.checkPlaces(result.Versions); err != nil {
-		return err
-	}
-	if result.Versions, err = g.checkReach(result.Versions); err != nil {
-		return err
+	var refusal SaveRefusal
+	if result.Versions, refusal = g.rights.decide(c.base, result.Versions, g.least); refusal.Lacks != 0 {
+		g.forbidden = refusal.detail
+		return refusalError(refusal.reason())
 	}
 	for i := range result.Versions {
 		if err := g.checkValue(&result.Versions[i]); err != nil {
@@ -175,13 +167,13 @@ func (g *guestSave) apply(proposed []entry.Change) error {
 	return c.write(result)
 }
 
-// markProtected marks the entries that have passed checkPlaces only because they will be withheld.
+// markProtected marks the entries that have passed Rights only because they will be withheld.
 func (g *guestSave) markProtected(versions []entry.Version) {
-	if !g.paths.own {
+	if !g.rights.Paths.own {
 		return
 	}
 	for _, v := range versions {
-		if !g.paths.mayName(v.Name, v.Kind) && g.paths.mayWithhold(g.c.base, v.ID) {
+		if !g.rights.Paths.mayName(v.Name, v.Kind) && g.rights.Paths.mayWithhold(g.c.base, v.ID) {
 			g.c.mark(v.ID)
 		}
 	}
@@ -255,7 +247,7 @@ func liveSize(v entry.Version) int64 {
 // complete fills in what a guest does not know, so that the rules see an ordinary change.
 func (g *guestSave) complete(change *entry.Change) error {
 	if change.Old.Kind == entry.Symlink || change.New.Kind == entry.Symlink {
-		return g.forbid("")
+		return refusalError(ReasonForbidden)
 	}
 	if err := change.Check(); err != nil {
 		return refusef("%v", err)
@@ -330,27 +322,6 @@ func (g *guestSave) completeContent(change *entry.Change, target entry.ID) {
 	if visible {
 		g.based = append(g.based, *change)
 	}
-}
-
-// checkPlaces refuses versions whose old or new place is closed to guests. If they only set the time
-// of a directory, it leaves them out instead.
-func (g *guestSave) checkPlaces(versions []entry.Version) ([]entry.Version, error) {
-	check := newSaveCheck(g.paths, g.c.base, versions)
-	allowed := make([]entry.Version, 0, len(versions))
-	for _, v := range versions {
-		if old := g.c.base.Head(v.ID); setsOnlyDirTime(old, v) && check.isClosed(old) {
-			continue
-		}
-		if refusal, p := check.judge(v); refusal.Refuses() {
-			return nil, g.forbid(p)
-		}
-		allowed = append(allowed, v)
-	}
-	return allowed, nil
-}
-
-func setsOnlyDirTime(old, v entry.Version) bool {
-	return old.State == v.State && entry.OnlyDirTime(old.Entry, v.Entry)
 }
 
 // checkValue refuses a version with content that the guest only claims to have, or with a name that is

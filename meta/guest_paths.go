@@ -382,8 +382,7 @@ type layout struct {
 	dirs    map[entry.ID]place
 }
 
-func newLayout(paths GuestPaths, before *history.Tree, version func(entry.ID) entry.Version) layout {
-	root := place{length: -1, role: paths.gitRoleOf(before, entry.Root)}
+func newLayout(paths GuestPaths, before *history.Tree, root place, version func(entry.ID) entry.Version) layout {
 	return layout{paths: paths, before: before, version: version, dirs: map[entry.ID]place{entry.Root: root}}
 }
 

@@ -36,28 +36,6 @@ type PathRefusal struct {
 // Refuses reports whether r is a refusal.
 func (r PathRefusal) Refuses() bool { return r.Rule != 0 }
 
-// CheckChanges judges the places of changes that were planned on t, as the state machine will. That has the
-// last word, because it judges what the conflict rules make of them.
-func (g GuestPaths) CheckChanges(t *history.Tree, changes []entry.Change) PathRefusal {
-	versions := make([]entry.Version, 0, len(changes))
-	for _, c := range changes {
-		switch {
-		case entry.OnlyDirTime(c.Old, c.New):
-		case c.New.Exists():
-			versions = append(versions, entry.Version{ID: c.ID, State: entry.Live, Entry: c.New})
-		default:
-			versions = append(versions, entry.Version{ID: c.ID, State: entry.Deleted, Entry: c.Old})
-		}
-	}
-	check := newSaveCheck(g, t, versions)
-	for _, v := range versions {
-		if refusal, _ := check.judge(v); refusal.Refuses() {
-			return refusal
-		}
-	}
-	return PathRefusal{}
-}
-
 // saveCheck judges the old and the new places of the versions of one save.
 type saveCheck struct {
 	paths         GuestPaths
@@ -72,10 +50,11 @@ type saveCheck struct {
 
 func newSaveCheck(paths GuestPaths, base *history.Tree, versions []entry.Version) *saveCheck {
 	after := headsAfter(base, versions)
+	root := place{length: -1, role: paths.gitRoleOf(base, entry.Root)}
 	c := &saveCheck{
 		paths: paths, base: base,
-		before: newLayout(paths, base, base.Head), after: newLayout(paths, base, after),
-		asContents: newLayout(paths.forContents(), base, base.Head),
+		before: newLayout(paths, base, root, base.Head), after: newLayout(paths, base, root, after),
+		asContents: newLayout(paths.forContents(), base, root, base.Head),
 		moves:      moveCheck{paths: paths.forContents(), tree: base, after: after, left: maxMoveCheck},
 		taken:      make(map[entry.Location]bool, len(versions)),
 	}

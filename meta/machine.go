@@ -3,6 +3,7 @@ package meta
 import (
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
@@ -28,6 +29,8 @@ type StateMachine struct {
 	// set before the first Apply.
 	AfterPruneBatch func() error
 	observers       []Observer
+	// cache belongs to the current state. It is nil while that changes.
+	cache atomic.Pointer[rowCache]
 
 	// mu guards the fields below.
 	mu       sync.Mutex
@@ -66,7 +69,17 @@ func (m *StateMachine) AppliedIndex() uint64 {
 }
 
 // View returns a consistent snapshot of the state. The caller must close it.
-func (m *StateMachine) View() *View { return newView(m.dbs) }
+func (m *StateMachine) View() *View {
+	db, release := m.dbs.Acquire()
+	cache := m.cache.Load()
+	snapshot := db.Snapshot()
+	v := &View{d: reader{snapshot}, snap: snapshot, release: release}
+	// If the cache is still the current one, nothing was written before the snapshot was taken.
+	if cache != nil && cache.db == db && cache == m.cache.Load() {
+		v.d = reader{&cachedRows{Reader: snapshot, cache: cache}}
+	}
+	return v
+}
 
 // Watch returns a channel that is signalled after entries are applied. Signals are coalesced.
 // cancel stops them but does not close the channel.

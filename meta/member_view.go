@@ -33,6 +33,12 @@ func (v MemberView) Get(n id.Node) (command.NodeRecord, bool, error) {
 	return r, err == nil, err
 }
 
+// Has is Get without the record, and costs less.
+func (v MemberView) Has(n id.Node) (bool, error) {
+	_, ok, err := remember(v.d, nodeKey(keyNode, n), func() (command.NodeRecord, bool, error) { return v.Get(n) })
+	return ok, err
+}
+
 // Lost returns the members that were removed by a recovery and have not rejoined.
 func (v MemberView) Lost() (out []command.NodeRecord, err error) {
 	err = v.d.prefix([]byte{keyLost}, func(_, b []byte) error {

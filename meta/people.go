@@ -64,19 +64,38 @@ func (s Share) IsPerson() bool { return s.IsPersonal() && s.ID == s.Person }
 // or removed person.
 func (v ShareView) FoldersOf(person command.ShareID) ([]Share, error) {
 	prefix := shareKey(keyPerson, person)
-	var shares []Share
-	err := v.d.prefix(prefix, func(key, _ []byte) error {
-		i, err := wire.GetFixed[command.ShareID](key[len(prefix):])
-		if err != nil {
+	shares, _, err := remember(v.d, prefix, func() (shares []Share, _ bool, err error) {
+		err = v.d.prefix(prefix, func(key, _ []byte) error {
+			i, err := wire.GetFixed[command.ShareID](key[len(prefix):])
+			if err != nil {
+				return err
+			}
+			s, ok, err := v.Get(i)
+			if ok && !s.Revoked {
+				shares = append(shares, s)
+			}
 			return err
-		}
-		s, ok, err := v.Get(i)
-		if ok && !s.Revoked {
-			shares = append(shares, s)
-		}
-		return err
+		})
+		return shares, len(shares) > 0, err
 	})
-	return shares, err
+	return slices.Clone(shares), err
+}
+
+// OwnerOf returns the person whose own folder f is, unless that person was removed.
+func (v ShareView) OwnerOf(f id.Folder) (person command.ShareID, ok bool, _ error) {
+	// No row leads from a folder to its person. This reads all shares, but only once after each change to a record.
+	owners, _, err := remember(v.d, []byte{keyShare}, func() (map[id.Folder]command.ShareID, bool, error) {
+		all, err := v.records()
+		owners := make(map[id.Folder]command.ShareID)
+		for _, s := range all {
+			if s.IsPerson() && !s.Revoked {
+				owners[s.Folder] = s.ID
+			}
+		}
+		return owners, true, err
+	})
+	person, ok = owners[f]
+	return person, ok, err
 }
 
 // AsUsedBy returns a share, in any state, if saves through it may have the given author. That is Share.Guest, except

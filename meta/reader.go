@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
@@ -34,18 +35,22 @@ func (d reader) row(key []byte, v any) (bool, error) {
 }
 
 // state returns the folder's state row, which is zero before the first commit.
-func (d reader) state(f id.Folder) (s rowState, err error) {
-	_, err = d.row(folderKey(keyState, f), &s)
-	return s, err
+func (d reader) state(f id.Folder) (rowState, error) {
+	return rememberRow[rowState](d, folderKey(keyState, f))
 }
 
 func (d reader) folder(f id.Folder) (Folder, bool, error) {
-	b, ok, err := d.r.Get(folderKey(keyFolder, f))
-	if err != nil || !ok {
-		return Folder{}, false, err
-	}
-	out, err := decodeFolder(f, b)
-	return out, err == nil, err
+	key := folderKey(keyFolder, f)
+	folder, ok, err := remember(d, key, func() (Folder, bool, error) {
+		b, ok, err := d.r.Get(key)
+		if err != nil || !ok {
+			return Folder{}, false, err
+		}
+		folder, err := decodeFolder(f, b)
+		return folder, err == nil, err
+	})
+	folder.Options = maps.Clone(folder.Options)
+	return folder, ok, err
 }
 
 func (d reader) commit(f id.Folder, r id.Revision) (Commit, bool, error) {
@@ -58,16 +63,15 @@ func (d reader) commit(f id.Folder, r id.Revision) (Commit, bool, error) {
 }
 
 func (d reader) session(n id.Node) (id.Session, error) {
-	w := new(rowSession)
-	if ok, err := d.row(nodeKey(keySession, n), w); err != nil || !ok {
+	w, err := rememberRow[rowSession](d, nodeKey(keySession, n))
+	if err != nil {
 		return id.Session{}, err
 	}
 	return wire.GetFixed[id.Session](w.Session)
 }
 
-func (d reader) lane(n id.Node, lane id.Folder) (l rowLane, err error) {
-	_, err = d.row(laneKey(keyLane, n, lane), &l)
-	return l, err
+func (d reader) lane(n id.Node, lane id.Folder) (rowLane, error) {
+	return rememberRow[rowLane](d, laneKey(keyLane, n, lane))
 }
 
 func (d reader) conflict(f id.Folder, n uint64) (Conflict, bool, error) {

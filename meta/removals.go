@@ -179,7 +179,7 @@ func (m *StateMachine) RemoveOthers(self command.NodeRecord) error {
 		return err
 	}
 
-	db, release := m.dbs.Acquire()
+	db, release := m.acquireToWrite()
 	defer release()
 	t := newTxn(db, m.limit)
 	defer func() { t.batch.Discard() }()

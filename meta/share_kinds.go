@@ -91,69 +91,19 @@ func (d reader) isPruned(f id.Folder, r id.Revision) (bool, error) {
 	return found, err
 }
 
+// maxClimb ends the way up from a directory. Changes that the conflict rules have not seen yet can form a cycle.
+const maxClimb = 1 << 16
+
 // Contains reports whether the directory dir is the share's Root, or is below it. head returns an entry's
 // current version.
 func (s Share) Contains(dir entry.ID, head func(entry.ID) entry.Version) bool {
-	for s.Root != entry.Root && dir != s.Root {
-		if dir == entry.Root {
+	for climbed := 0; s.Root != entry.Root && dir != s.Root; climbed++ {
+		if dir == entry.Root || climbed == maxClimb {
 			return false
 		}
 		dir = head(dir).Parent
 	}
 	return true
-}
-
-// checkReach refuses the versions that are outside Share.Root, or beyond an upload-only share. If they
-// only set the time of a directory, it leaves them out instead.
-func (g *guestSave) checkReach(versions []entry.Version) ([]entry.Version, error) {
-	share := g.tree.share
-	if share.Root == entry.Root && !share.UploadOnly {
-		return versions, nil
-	}
-	base := g.c.base
-	after := headsAfter(base, versions)
-	arriving := make(map[entry.Content]int) // the number of changed files that end up with each content
-	for _, v := range versions {
-		if v.IsLive() && v.Kind == entry.File && base.Head(v.ID).IsLive() {
-			arriving[v.Content]++
-		}
-	}
-	allowed := make([]entry.Version, 0, len(versions))
-	for _, v := range versions {
-		old := base.At(v.ID, g.c.head)
-		ok := share.Contains(v.Parent, after)
-		if ok && old.Exists() {
-			ok = share.Contains(old.Parent, base.Head)
-		}
-		if ok && share.UploadOnly {
-			ok = g.isUpload(old, v, arriving)
-		}
-		switch {
-		case ok:
-			allowed = append(allowed, v)
-		case !setsOnlyDirTime(old.Version, v):
-			return nil, g.forbid("")
-		}
-	}
-	return allowed, nil
-}
-
-// isUpload reports whether v creates an entry, or replaces or renames a file that the share wrote last.
-// A rename over another such file deletes one entry, and uses up an element of arriving.
-func (g *guestSave) isUpload(old history.Record, v entry.Version, arriving map[entry.Content]int) bool {
-	if old.State == 0 {
-		return true
-	}
-	if !old.IsLive() || old.Kind != entry.File {
-		return false
-	}
-	own, err := g.c.t.shares().Authored(g.tree.share, old)
-	g.c.base.Fail(err)
-	if !own || v.IsLive() {
-		return own
-	}
-	arriving[old.Content]--
-	return arriving[old.Content] >= 0
 }
 
 // headsAfter returns a function like base.Head, for the folder with the given versions added.

@@ -69,12 +69,15 @@ func (v ShareView) records() (out []Share, err error) {
 
 // record returns a share as it is stored.
 func (v ShareView) record(i command.ShareID) (Share, bool, error) {
-	b, ok, err := v.d.r.Get(shareKey(keyShare, i))
-	if err != nil || !ok {
-		return Share{}, false, err
-	}
-	s, err := decodeShare(i, b)
-	return s, err == nil, err
+	key := shareKey(keyShare, i)
+	return remember(v.d, key, func() (Share, bool, error) {
+		b, ok, err := v.d.r.Get(key)
+		if err != nil || !ok {
+			return Share{}, false, err
+		}
+		s, err := decodeShare(i, b)
+		return s, err == nil, err
+	})
 }
 
 // standing is what a stored share passes on to those that it owns. It is zero for a share that does not exist.
@@ -110,8 +113,11 @@ func followOwners(s *Share, lookUp func(command.ShareID) (standing, error)) erro
 }
 
 func (v ShareView) usage(i command.ShareID) (int64, error) {
-	var w rowUsage
-	_, err := v.d.row(shareKey(keyUsage, i), &w)
+	key := shareKey(keyUsage, i)
+	w, _, err := remember(v.d, key, func() (w rowUsage, _ bool, err error) {
+		_, err = v.d.row(key, &w)
+		return w, true, err // The share exists, even if it has saved nothing.
+	})
 	return w.Used, err
 }
 
@@ -156,7 +162,7 @@ func (v ShareView) shareOfKind(kind command.ShareKind, key []byte) (Share, bool,
 
 // indexedShare returns the share that a guestKey or an invitationKey leads to.
 func (v ShareView) indexedShare(key []byte) (Share, bool, error) {
-	b, ok, err := v.d.r.Get(key)
+	b, ok, err := remember(v.d, key, func() ([]byte, bool, error) { return v.d.r.Get(key) })
 	if err != nil || !ok {
 		return Share{}, false, err
 	}

@@ -131,7 +131,7 @@ func viewWithTimes(t *testing.T, times []time.Time) (*View, id.Folder, *countRea
 	if err := tx.flush(); err != nil {
 		t.Fatal(err)
 	}
-	v := newView(oneDB{db})
+	v := (&StateMachine{dbs: oneDB{db}}).View()
 	count := &countReads{Reader: v.d.r}
 	v.d = reader{count}
 	return v, f, count

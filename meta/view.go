@@ -31,12 +31,6 @@ type readCloser interface {
 	Close() error
 }
 
-func newView(dbs DBs) *View {
-	db, release := dbs.Acquire()
-	s := db.Snapshot()
-	return &View{d: reader{s}, snap: s, release: release}
-}
-
 // Hold returns v, which then needs one more call to Close.
 func (v *View) Hold() *View {
 	v.holds.Add(1)

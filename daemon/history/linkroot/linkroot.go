@@ -23,8 +23,8 @@ func Open(v *meta.View, s meta.Share) *history.Tree {
 	if s.Revision != 0 {
 		return history.Open(v.Rows(), s.Folder, s.Revision)
 	}
-	head, err := v.In(s.Folder).Head()
-	t := history.Open(v.Rows(), s.Folder, head.Revision)
+	head, err := v.In(s.Folder).HeadRevision()
+	t := history.Open(v.Rows(), s.Folder, head)
 	t.Fail(err)
 	return t
 }

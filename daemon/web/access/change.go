@@ -375,49 +375,6 @@ func (c *committer) Allow(v *meta.View, changes []entry.Change) error {
 	})
 }
 
-// checkPlan refuses a commit that is beyond the share's rights or quota.
-func (s *sight) checkPlan(changes []entry.Change) error {
-	if !s.share.Write {
-		return pathError(reason.DriveReadOnly, "")
-	}
-	if s.share.Quota != 0 && chargeFor(changes) > s.share.Quota-s.share.Used {
-		return ErrOverQuota
-	}
-	for _, change := range changes {
-		if err := s.checkPlanned(change); err != nil {
-			return err
-		}
-	}
-	return s.checkPaths(changes)
-}
-
-// checkPlanned refuses a change that is beyond the share's reach, as far as that can be told without applying it.
-func (s *sight) checkPlanned(change entry.Change) error {
-	if entry.OnlyDirTime(change.Old, change.New) {
-		return nil
-	}
-	if s.share.UploadOnly && change.Old.Exists() && !s.owns(s.current(change.ID)) {
-		return errNotOwn
-	}
-	for _, value := range []entry.Entry{change.Old, change.New} {
-		if !value.Exists() {
-			continue
-		}
-		isParentNew := value.Parent != entry.Root && s.tree.Head(value.Parent).State == 0
-		if isParentNew { // It has no path yet, and is judged itself.
-			continue
-		}
-		if !s.share.Contains(value.Parent, s.tree.Head) {
-			return errForbidden
-		}
-	}
-	arrives := change.New.Exists() && change.New.Location != change.Old.Location
-	if arrives && s.isReserved(change.New.Location) {
-		return errMountName
-	}
-	return nil
-}
-
 // Commit implements drive.Committer.
 func (c *committer) Commit(ctx context.Context, changes []entry.Change) (func(context.Context) error, error) {
 	c.body.release() // The commit charges it, and it must not count twice.

@@ -69,13 +69,7 @@ func ownerOf(v *meta.View, share meta.Share) (person command.ShareID, ok bool, _
 	if err != nil || folder.Person() == "" {
 		return person, false, err
 	}
-	all, err := v.Shares().All()
-	for _, other := range all {
-		if other.IsPerson() && other.Folder == share.Folder && !other.Revoked {
-			return other.ID, true, nil
-		}
-	}
-	return person, false, err
+	return v.Shares().OwnerOf(share.Folder)
 }
 
 // renameMount changes the name under which all of the person's apps show a folder. It needs no right to that folder.

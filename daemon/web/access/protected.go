@@ -7,9 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // errProtected is part of every refusal of a name or a path. A client sees its text only if the state machine
@@ -84,18 +82,6 @@ func (s *sight) explain(r meta.PathRefusal) error {
 		r.Path = ""
 	}
 	return protectedError(refusalText(r))
-}
-
-// checkPaths refuses the changes whose places the share may not touch.
-func (s *sight) checkPaths(changes []entry.Change) error {
-	err := s.explain(s.paths().CheckChanges(s.tree, changes))
-	if err == nil || s.paths() == s.share.PathsAt(level.PersonalNames) {
-		return err
-	}
-	if s.share.PathsAt(level.PersonalNames).CheckChanges(s.tree, changes).Refuses() {
-		return err
-	}
-	return protectedError(PublicText(err) + " This will work once whoever runs your server has finished upgrading it.")
 }
 
 // invalidPath returns the error for a path that fails id.Path.Check.
