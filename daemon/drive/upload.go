@@ -50,8 +50,8 @@ func receiveUpload(dir spool.Dir, data io.Reader, size, room int64) (upload, err
 		return upload{}, err
 	}
 	if size >= 0 && size <= smallUpload {
-		var buffer bytes.Buffer
-		if err := copyUpload(&buffer, data, size, room); err != nil {
+		buffer := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
+		if err := copyUpload(buffer, data, size, room); err != nil {
 			return upload{}, err
 		}
 		return upload{SectionReader: io.NewSectionReader(bytes.NewReader(buffer.Bytes()), 0, size), discard: func() {}}, nil

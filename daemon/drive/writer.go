@@ -38,8 +38,8 @@ type Committer interface {
 	Room() int64
 	// Withholds reports whether machines will keep what is saved at p off their disks.
 	Withholds(p id.Path, kind entry.Kind) bool
-	// Commit is called with the content durable and leased, and returns once the command is queued. wait then
-	// returns when this machine has applied it.
+	// Commit is called with the content stored and leased. It returns once that is durable and the command is queued.
+	// wait then returns when this machine has applied it.
 	Commit(ctx context.Context, changes []entry.Change) (wait func(context.Context) error, err error)
 }
 
@@ -202,7 +202,8 @@ func (w *Writer) attempt(ctx context.Context, c api.DriveChange, data io.Reader,
 		return api.DriveEntry{}, err
 	}
 	saved, err := via.saved(plan)
-	if err != nil || c.FromMount { // A mount has no use for the revision.
+	isPlainShare := via.untrusted && via.commitID.IsZero()
+	if err != nil || c.FromMount || isPlainShare { // A mount has no use for the revision, and a share's outcome has it.
 		return saved, err
 	}
 	saved.Revision, err = via.revisionOf(plan)
@@ -261,11 +262,24 @@ func (w *Writer) storeAndQueue(ctx context.Context, r changeRequest, data io.Rea
 		return changePlan{}, nil, err
 	}
 	defer release()
-	if err := w.opts.Chunks.Sync(ctx); err != nil {
-		return changePlan{}, nil, fmt.Errorf("store the data: %w", err)
-	}
 	r.content = workspace.ContentOf(file)
-	return via.queue(ctx, r)
+	if !via.untrusted { // This machine's saves flush before their turn, so that they can share a flush.
+		if err := w.flush(ctx); err != nil {
+			return changePlan{}, nil, err
+		}
+	}
+	plan, wait, err := via.queue(ctx, r)
+	if err == nil && len(plan.changes) == 0 { // No commit has flushed the content, which this machine may have lacked.
+		err = w.flush(ctx)
+	}
+	return plan, wait, err
+}
+
+func (w *Writer) flush(ctx context.Context) error {
+	if err := w.opts.Chunks.Sync(ctx); err != nil {
+		return fmt.Errorf("store the data: %w", err)
+	}
+	return nil
 }
 
 // receive reads and packs the data of a save, and returns the function that releases the lease on it.
@@ -337,11 +351,9 @@ func (via route) plan(r changeRequest, inspect func(*history.Tree, changePlan)) 
 			}
 		}
 		folder := v.In(via.folder)
-		head, err := folder.Head()
-		if err != nil {
+		if plan.committed, err = folder.HeadRevision(); err != nil {
 			return err
 		}
-		plan.committed = head.Revision
 		if queued := folder.Queued(); len(queued) > 0 {
 			plan.committed = queued[0].Revision - 1
 			nameOriginals(tree, queued[0].Revision, plan.changes)
@@ -402,11 +414,11 @@ func checkNoneWithheld(tree *history.Tree, dir entry.ID) error {
 
 func (via route) readTree(fn func(*meta.View, *history.Tree) error) error {
 	return via.read(func(v *meta.View) error {
-		head, err := v.In(via.folder).Head()
+		head, err := v.In(via.folder).HeadRevision()
 		if err != nil {
 			return err
 		}
-		tree := history.Open(v.Rows(), via.folder, head.Revision)
+		tree := history.Open(v.Rows(), via.folder, head)
 		err = fn(v, tree)
 		if readErr := tree.Close(); readErr != nil {
 			return readErr // err may only be its consequence
@@ -527,7 +539,7 @@ func (ownLane) Room() int64 { return -1 }
 // Withholds implements Committer.
 func (ownLane) Withholds(id.Path, entry.Kind) bool { return false }
 
-// Commit implements Committer, but waits only until the queue is durable.
+// Commit implements Committer, but needs the content to be durable, and waits only until the queue is too.
 func (l ownLane) Commit(_ context.Context, changes []entry.Change) (func(context.Context) error, error) {
 	return l.sync, l.proposer.AppendWithKey(l.folder, l.message, l.key, changes)
 }

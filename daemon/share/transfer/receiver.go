@@ -66,8 +66,7 @@ type Receiver struct {
 	opts         ReceiverOptions
 	spools       spool.Dir
 	maxUncharged int64
-	// spareSlots is for the saves that find guest.slot taken. See StoredSave.takeSlot.
-	spareSlots chan struct{}
+	committer    *committer
 
 	mu     sync.Mutex
 	guests map[command.ShareID]*guest // guarded by mu
@@ -80,16 +79,14 @@ type guest struct {
 	// cleaning is the lock that StoredSave.CleanUp holds while it checks that count and collects.
 	abandoned atomic.Int64
 	cleaning  *semaphore.Weighted
-	// slot has an element while a StoredSave uses it. See StoredSave.takeSlot.
-	slot chan struct{}
 
-	// turn admits one save at a time, and guards the fields below.
+	// turn admits one call of Commit at a time, and guards the fields below.
 	turn *semaphore.Weighted
 	// spool holds the upload of the save in progress, or of an interrupted save that the guest may resume. expiry
 	// deletes an interrupted upload after resumeTime. Both may be nil.
 	spool  *saveSpool
 	expiry *time.Timer
-	// proposed is the sequence number of the last command that was proposed for this share, or 0.
+	// proposed is the sequence number of the last save that Commit has proposed for this share, or 0.
 	proposed id.Sequence
 	// stored counts the bytes that the share's saves have added to the store since Share.Used had the value
 	// usedBefore. cleanUp compares it with the growth of Share.Used, to find how much was stored but never charged.
@@ -100,7 +97,7 @@ type guest struct {
 func NewReceiver(o ReceiverOptions) *Receiver {
 	spools := spool.Dir{Path: o.Dir, Reserve: o.Reserve, Cache: o.Cache}
 	return &Receiver{
-		opts: o, spools: spools, maxUncharged: maxUncharged, spareSlots: make(chan struct{}, spareSlots),
+		opts: o, spools: spools, maxUncharged: maxUncharged, committer: newCommitter(o),
 		guests: make(map[command.ShareID]*guest),
 	}
 }
@@ -111,7 +108,7 @@ func (r *Receiver) guest(share command.ShareID) *guest {
 	if r.guests[share] == nil {
 		r.guests[share] = &guest{
 			waste: newBudget(wasteRate, wasteBurst), reuse: newBudget(reuseRate, reuseBurst),
-			cleaning: semaphore.NewWeighted(1), turn: semaphore.NewWeighted(1), slot: make(chan struct{}, 1),
+			cleaning: semaphore.NewWeighted(1), turn: semaphore.NewWeighted(1),
 		}
 	}
 	return r.guests[share]
@@ -135,8 +132,8 @@ func (r *Receiver) Commit(ctx context.Context, share meta.Share, save protocol.S
 		return protocol.Receipt{}, err
 	}
 	defer g.turn.Release(1)
-	// Wait until the share's previous proposal has been applied. Otherwise a guest that keeps hanging up and retrying
-	// could fill the queue of proposals.
+	// Wait until the share's previous proposal has been applied. If the guest has hung up and repeats that save, it
+	// then need not send the content again.
 	if err := r.opts.Proposer.WaitApplied(ctx, g.proposed); err != nil {
 		return protocol.Receipt{}, err
 	}
@@ -201,7 +198,7 @@ func (r *Receiver) apply(ctx context.Context, o *objects, p *plan, g *guest, sha
 		return err
 	}
 	_ = failpoint.Hit("share/proposed") // lets tests crash the process here
-	outcome, err := r.opts.Proposer.Outcome(ctx, g.proposed)
+	outcome, err := r.committer.outcome(ctx, g.proposed)
 	if err != nil {
 		return err
 	}
@@ -360,31 +357,26 @@ func (r *Receiver) storeAndPropose(ctx context.Context, o *objects, p *plan, g *
 	if err := storeUploads(ctx, o, p, g.spool); err != nil {
 		return err
 	}
-	if err := o.store.Sync(ctx); err != nil {
-		return err
-	}
-	if err := failpoint.Hit("share/stored"); err != nil {
-		return err
-	}
-	if _, err := command.Encode(p.cmd); err != nil { // The command is too large for the log.
-		return refuse(protocol.Invalid)
-	}
-	return r.propose(ctx, g, p.cmd)
-}
-
-// propose queues cmd, and records its sequence number in g.proposed. The caller must hold g.turn.
-func (r *Receiver) propose(ctx context.Context, g *guest, cmd command.GuestCommitCmd) error {
-	if err := r.opts.WaitLeader(ctx); err != nil {
-		return err
-	}
-	cmd.CheckNames = true
-	cmd.CheckPaths = true
-	sequence, err := r.opts.Proposer.Submit(ctx, cmd)
+	sequence, err := r.propose(ctx, p.cmd)
 	if err != nil {
 		return err
 	}
 	g.proposed = sequence
 	return nil
+}
+
+// propose is committer.submit for a command.
+func (r *Receiver) propose(ctx context.Context, cmd command.GuestCommitCmd) (id.Sequence, error) {
+	cmd.CheckNames = true
+	cmd.CheckPaths = true
+	body, err := r.opts.Proposer.Encode(cmd)
+	if errors.Is(err, command.ErrTooLarge) {
+		return 0, refuse(protocol.Invalid)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return r.committer.submit(ctx, cmd.Share, body)
 }
 
 // storeCopies makes sure that this member stores the content of each copied file. The save cannot rely on the version

@@ -6,17 +6,12 @@ import (
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/chunks"
-	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
-
-// spareSlots is how many saves may await their commit besides one of each share. It lets a share that has the machine
-// to itself commit all its saves together.
-const spareSlots = 8
 
 // A StoredSave is a save made through a login or a link. Unlike with Receiver.Commit, the caller puts the content into
 // the chunk store itself. The save is subject to the same limits and refusals as a guest's. Several can be in progress
@@ -41,20 +36,8 @@ func (r *Receiver) Begin(ctx context.Context, share meta.Share) (*StoredSave, er
 	if err := r.Pace(ctx, share.ID); err != nil {
 		return nil, err
 	}
-	g := r.guest(share.ID)
-	save := &StoredSave{receiver: r, guest: g, share: share}
+	save := &StoredSave{receiver: r, guest: r.guest(share.ID), share: share}
 	if err := save.CleanUp(ctx); err != nil {
-		return nil, err
-	}
-	if err := g.turn.Acquire(ctx, 1); err != nil {
-		return nil, err
-	}
-	previous := g.proposed
-	g.turn.Release(1)
-	// Wait until the share's previous proposal has been applied. Otherwise a client that keeps hanging up and retrying
-	// could fill the queue of proposals. Do not hold the turn meanwhile: the share's other saves need it to propose, and
-	// could otherwise not be committed together.
-	if err := r.opts.Proposer.WaitApplied(ctx, previous); err != nil {
 		return nil, err
 	}
 	return save, nil
@@ -66,8 +49,6 @@ func (r *Receiver) Level() level.Level { return r.opts.Proposer.Level() }
 // CleanUp collects garbage if the share's failed saves have left too much content in the store, and otherwise returns
 // quickly. The caller must not hold a lease on the store, because garbage collection waits for all leases.
 func (s *StoredSave) CleanUp(ctx context.Context) error {
-	// Locking guest.turn here instead would deadlock. Garbage collection waits for the leases of other saves, and
-	// those saves need guest.turn in Propose before they release their leases.
 	if err := s.guest.cleaning.Acquire(ctx, 1); err != nil {
 		return err
 	}
@@ -83,7 +64,7 @@ func (s *StoredSave) CleanUp(ctx context.Context) error {
 	return nil
 }
 
-// Propose queues the changes for commit. Their content must be durable in the store, and the caller must hold a lease.
+// Propose makes the content of the changes durable, and queues them. The caller must hold a lease on that content.
 // charge is the cost to the quota, as in command.GuestCommitCmd. The returned function wait blocks until this member
 // has applied the changes, and must be called once. Both Propose and wait may fail with a *protocol.Refusal.
 func (s *StoredSave) Propose(ctx context.Context, changes []entry.Change, charge int64) (wait func(context.Context) error, err error) {
@@ -94,21 +75,12 @@ func (s *StoredSave) Propose(ctx context.Context, changes []entry.Change, charge
 	if s.Key.IsZero() {
 		rand.Read(cmd.Save[:]) // never fails: crypto/rand aborts the process instead
 	}
-	if _, err := command.Encode(cmd); err != nil { // The command is too large for the log.
-		return nil, refuse(protocol.Invalid)
-	}
-	freeSlot, err := s.takeSlot(ctx)
+	sequence, err := r.propose(ctx, cmd)
 	if err != nil {
-		return nil, err
-	}
-	sequence, err := s.submit(ctx, cmd)
-	if err != nil {
-		freeSlot()
 		return nil, err
 	}
 	return func(ctx context.Context) error {
-		defer freeSlot()
-		outcome, err := r.opts.Proposer.Outcome(ctx, sequence)
+		outcome, err := r.committer.outcome(ctx, sequence)
 		if err != nil {
 			return err
 		}
@@ -117,34 +89,11 @@ func (s *StoredSave) Propose(ctx context.Context, changes []entry.Change, charge
 	}, nil
 }
 
-// takeSlot waits until the save may join the queue of proposals. All shares have one queue, which is served in order,
-// so without this a single save would wait for all the parallel uploads of everyone else.
-func (s *StoredSave) takeSlot(ctx context.Context) (free func(), _ error) {
-	own, spare := s.guest.slot, s.receiver.spareSlots
-	select {
-	case own <- struct{}{}:
-		return func() { <-own }, nil
-	case spare <- struct{}{}:
-		return func() { <-spare }, nil
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-}
-
-func (s *StoredSave) submit(ctx context.Context, cmd command.GuestCommitCmd) (id.Sequence, error) {
-	if err := s.guest.turn.Acquire(ctx, 1); err != nil {
-		return 0, err
-	}
-	defer s.guest.turn.Release(1)
-	err := s.receiver.propose(ctx, s.guest, cmd)
-	return s.guest.proposed, err
-}
-
 // Revision returns the revision that the save has created, or 0 if it has created none. It is valid only after the
 // wait function from Propose has returned.
 func (s *StoredSave) Revision() id.Revision { return s.revision }
 
-// Keep stores the given files from the folder's history durably on this member, and protects them from garbage
+// Keep stores the given files from the folder's history on this member, and protects them from garbage
 // collection until release is called. Use it for a save that restores old content. Otherwise the old versions could be
 // pruned, and their content deleted, before the save is committed.
 func (s *StoredSave) Keep(ctx context.Context, files map[chunks.File]bool) (release func(), _ error) {
@@ -160,10 +109,6 @@ func (s *StoredSave) Keep(ctx context.Context, files map[chunks.File]bool) (rele
 	}
 	release = o.store.Lease()
 	if err := r.storeCopies(ctx, o, p); err != nil {
-		release()
-		return nil, err
-	}
-	if err := o.store.Sync(ctx); err != nil {
 		release()
 		return nil, err
 	}

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"testing"
 	"testing/iotest"
-	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
@@ -363,33 +362,4 @@ func TestUploadEndsWhenRightsAreLowered(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestOneShareCannotFillTheQueue(t *testing.T) {
-	w := newWorld(t)
-	w.grant(0)
-	propose := func(ctx context.Context, share meta.Share) (func(context.Context) error, error) {
-		save, err := w.receiver.Begin(t.Context(), share)
-		check(t, err)
-		return save.Propose(ctx, nil, 0)
-	}
-	var waits []func(context.Context) error
-	for range 1 + spareSlots {
-		wait, err := propose(t.Context(), w.share())
-		check(t, err)
-		waits = append(waits, wait)
-	}
-	impatient, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	if _, err := propose(impatient, w.share()); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("a further save of the same share has not waited: %v", err)
-	}
-	other := w.share()
-	other.ID[0]++
-	_, err := propose(t.Context(), other)
-	check(t, err)
-
-	_ = waits[0](t.Context()) // Its outcome does not matter.
-	_, err = propose(t.Context(), w.share())
-	check(t, err)
 }

@@ -72,16 +72,18 @@ func (l *directLog) Propose(_ context.Context, env meta.Envelope, body command.B
 type machine struct {
 	*historytest.Fixture
 	proposer *propose.Proposer
+	log      *directLog
 }
 
 func newMachine(t *testing.T) machine {
 	f := historytest.New(t)
 	f.OpenChunks()
-	p := propose.New(propose.Options{Self: f.Self, Local: f.Local, Machine: f.Machine, Sender: &directLog{machine: f.Machine}})
+	log := &directLog{machine: f.Machine}
+	p := propose.New(propose.Options{Self: f.Self, Local: f.Local, Machine: f.Machine, Sender: log})
 	var running sync.WaitGroup
 	running.Go(func() { _ = p.Run(t.Context()) })
 	t.Cleanup(running.Wait)
-	return machine{f, p}
+	return machine{f, p, log}
 }
 
 // do applies a command in a lane.

@@ -41,6 +41,10 @@ func (c *call) checkConditions(target *api.DriveEntry, changed ...id.Path) error
 
 // checkMatchAgain notices a change during an upload.
 func (c *call) checkMatchAgain() error {
+	isGiven := func(name string) bool { return len(c.r.Header.Values(name)) > 0 }
+	if !isGiven("If-Match") && !isGiven("If-None-Match") && !isGiven("If-Unmodified-Since") {
+		return nil
+	}
 	target, err := c.find(c.path)
 	if err != nil {
 		return err

@@ -77,7 +77,7 @@ func (p *Proposer) AppendCommit(save command.CommitCmd) error {
 		cmd.Acked = oldest.Sequence - 1
 	}
 	l.acked = cmd.Acked
-	body, err := p.encode(cmd)
+	body, err := p.Encode(cmd)
 	if err != nil {
 		return err
 	}

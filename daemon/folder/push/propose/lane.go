@@ -80,7 +80,7 @@ func (t *Tx) Hash() id.Digest { return t.hash }
 // ends the Tx. After an error the sequence number remains unused.
 func (t *Tx) Commit(b *local.Batch, cmd command.Command) error {
 	defer t.Abort()
-	body, err := t.lane.proposer.encode(cmd)
+	body, err := t.lane.proposer.Encode(cmd)
 	if err != nil {
 		b.Discard()
 		return err
@@ -274,6 +274,10 @@ func (l *Lane) start(ctx context.Context, g *errgroup.Group, it local.Item) {
 		close(finished)
 		return nil
 	})
+	// The saves of shares come in groups, which are to reach the log in one write. The leader puts them in order.
+	if f.overlaps && l.folder.IsZero() {
+		return
+	}
 	var overlap <-chan time.Time
 	if f.overlaps {
 		overlap = time.After(headStart)

@@ -26,7 +26,7 @@ func (p *Proposer) DoIn(ctx context.Context, folder id.Folder, cmd command.Comma
 	if err != nil {
 		return meta.Outcome{}, err
 	}
-	body, err := p.encode(cmd)
+	body, err := p.Encode(cmd)
 	if err != nil {
 		return meta.Outcome{}, err
 	}

@@ -76,7 +76,6 @@ type Proposer struct {
 	log       *slog.Logger
 	session   id.Session
 	ready     chan struct{} // closed once the session is committed
-	clusterMu sync.Mutex    // serializes queueing in Do
 	laneAdded chan struct{} // signals Run that unstarted is not empty; capacity 1
 
 	notMember atomic.Bool         // see NotMember
@@ -321,6 +320,16 @@ func (p *Proposer) Do(ctx context.Context, cmd command.Command) (meta.Outcome, e
 // Submit is the first half of Do. It returns once cmd is in the queue, which protects its content from
 // garbage collection.
 func (p *Proposer) Submit(ctx context.Context, cmd command.Command) (id.Sequence, error) {
+	body, err := p.Encode(cmd)
+	if err != nil {
+		return 0, err
+	}
+	return p.SubmitAll(ctx, []command.Body{body})
+}
+
+// SubmitAll is Submit for several results of Encode, which then share one flush of the queue. It queues all or none.
+// They get consecutive sequence numbers, of which it returns the first.
+func (p *Proposer) SubmitAll(ctx context.Context, bodies []command.Body) (id.Sequence, error) {
 	l, err := p.lane(id.Folder{})
 	if err != nil {
 		return 0, err
@@ -328,12 +337,17 @@ func (p *Proposer) Submit(ctx context.Context, cmd command.Command) (id.Sequence
 	if err := p.waitForSession(ctx); err != nil {
 		return 0, err
 	}
-	p.clusterMu.Lock()
-	defer p.clusterMu.Unlock()
 	tx := l.Begin()
-	if err := tx.Commit(p.opts.Local.NewBatch(), cmd); err != nil {
+	defer tx.Abort()
+	b := l.local.NewBatch()
+	for i, body := range bodies {
+		b.Enqueue(local.Item{Sequence: tx.Sequence() + id.Sequence(i), Body: body.Marshal()})
+	}
+	if err := b.Commit(false); err != nil {
 		return 0, err
 	}
+	l.last += id.Sequence(len(bodies))
+	signal(l.unsynced)
 	return tx.Sequence(), nil
 }
 
@@ -400,9 +414,9 @@ func (p *Proposer) waitUntil(ctx context.Context, cond func(*meta.View) (bool, e
 // the advice to finish the upgrade.
 func (p *Proposer) Level() level.Level { return p.opts.Level() }
 
-// encode prepares a command for the queue. This is the one place that keeps new commands from older programs:
+// Encode prepares a command for the queue. This is the one place that keeps new commands from older programs:
 // a level is never lowered, and whoever receives the command, however indirectly, has taken on that level.
-func (p *Proposer) encode(cmd command.Command) (command.Body, error) {
+func (p *Proposer) Encode(cmd command.Command) (command.Body, error) {
 	if command.Requires(cmd) > p.Level() {
 		return command.Body{}, api.Failf("this feature is new, and starts when the upgrade of your machines is finished").
 			WithActions(action.FinishUpgrade())
