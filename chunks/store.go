@@ -299,6 +299,31 @@ func (s *Store) IsStored(ctx context.Context, f File) bool {
 	return true
 }
 
+// Retain is like IsStored, but does not verify a chunk that the folder can use where it is. A caller that holds a
+// Lease may then refer to f in the folder that was passed to For, whichever folder it was stored for.
+func (s *Store) Retain(ctx context.Context, f File) bool {
+	defer s.Lease()()
+	isCloned, _ := s.clones.Has(f)
+	for row, err := range s.objects.rows(ctx, f, nil) {
+		if err != nil {
+			return false
+		}
+		k := key{Chunk, row.ID}
+		p, isPacked, err := s.objects.pins.lookup(k)
+		if err != nil {
+			return false
+		}
+		isInMainDir := isPacked && s.objects.packs.fs.link(p.pack).folder == mainDir
+		if isCloned || isInMainDir {
+			continue
+		}
+		if stored, _ := s.ingester.stored(ctx, k); !stored {
+			return false
+		}
+	}
+	return true
+}
+
 // SeemsStored is like IsStored, but trusts the index and reads no chunks. It is for planning.
 func (s *Store) SeemsStored(ctx context.Context, f File) bool {
 	if cloned, _ := s.clones.Has(f); cloned {

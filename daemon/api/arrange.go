@@ -62,4 +62,6 @@ type ArrangeResult struct {
 	Taken []RawPath `json:"taken,omitempty"`
 	// Stayed counts the originals that a move has left in place, because someone changed them meanwhile.
 	Stayed int `json:"stayed,omitempty"`
+	// Waiting is true if the originals of a move stay until enough machines are online to confirm the copies.
+	Waiting bool `json:"waiting,omitempty"`
 }

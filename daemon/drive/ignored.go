@@ -115,7 +115,7 @@ func (p ruledPath) join(name string) ruledPath {
 }
 
 // checkBelow refuses to move or copy the directory dir if that makes an entry below it ignored.
-func (via route) checkBelow(ctx context.Context, tree rules.Tree, dir entry.ID, from, to ruledPath) error {
+func checkBelow(ctx context.Context, tree rules.Tree, withholds func(id.Path, entry.Kind) bool, dir entry.ID, from, to ruledPath) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -126,11 +126,11 @@ func (via route) checkBelow(ctx context.Context, tree rules.Tree, dir entry.ID, 
 		isDir := x.Kind == entry.Dir
 		source := from.join(x.Name)
 		target := to.join(x.Name)
-		if via.Withholds(target.path, x.Kind) {
+		if withholds(target.path, x.Kind) {
 			continue
 		}
 		if after.Match(target.path, isDir).Ignored() {
-			wasOnMachines := !via.Withholds(source.path, x.Kind)
+			wasOnMachines := !withholds(source.path, x.Kind)
 			if !wasOnMachines || !before.Match(source.path, isDir).Ignored() {
 				return refusedAt(reason.DriveIgnored, target.path)
 			}
@@ -138,7 +138,7 @@ func (via route) checkBelow(ctx context.Context, tree rules.Tree, dir entry.ID, 
 		if !isDir {
 			continue
 		}
-		if err := via.checkBelow(ctx, tree, child, source, target); err != nil {
+		if err := checkBelow(ctx, tree, withholds, child, source, target); err != nil {
 			return err
 		}
 	}

@@ -46,11 +46,16 @@ func (w *Writer) checkSidecar(ctx context.Context, r changeRequest, data io.Read
 	if err != nil {
 		return fmt.Errorf("read the start of %q: %w", p, err)
 	}
+	return w.refuseSidecar(ctx, via.folder, p, start, database)
+}
+
+// refuseSidecar fails if a file at p with the given first bytes would be a sidecar of database, which may be zero.
+func (w *Writer) refuseSidecar(ctx context.Context, f id.Folder, p id.Path, start []byte, database entry.Version) error {
 	// Most files with such a name are told apart without the other one, which may be out of reach.
 	if mayBeSidecar, _ := sqlite.WouldBeSidecar(p, bytes.NewReader(start)); !mayBeSidecar {
 		return nil
 	}
-	header, err := w.readStart(ctx, via.folder, database)
+	header, err := w.readStart(ctx, f, database)
 	if err != nil {
 		return err
 	}

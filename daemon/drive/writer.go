@@ -244,7 +244,7 @@ func (w *Writer) checkEarly(ctx context.Context, r changeRequest, via route) err
 		return err
 	}
 	return via.readTree(func(_ *meta.View, tree *history.Tree) error {
-		return via.checkBelow(ctx, tree, plan.sourceDir, ruledPath{path: from, rules: sourceRules}, ruledPath{path: p, rules: targetRules})
+		return checkBelow(ctx, tree, via.Withholds, plan.sourceDir, ruledPath{path: from, rules: sourceRules}, ruledPath{path: p, rules: targetRules})
 	})
 }
 

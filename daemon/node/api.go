@@ -100,6 +100,7 @@ func (n *node) api() api.Handlers {
 	api.OpDriveRead.Handle(h, n.reader.Read)
 	api.OpDrivePhoto.Handle(h, n.reader.Photo)
 	api.OpDriveChange.Handle(h, n.writer.Change)
+	api.OpDriveArrange.Handle(h, n.arranger.Arrange)
 	api.OpPhotoDays.Handle(h, n.photos.Days)
 	api.OpPhotos.Handle(h, n.photos.List)
 

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/drive"
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
 	"github.com/lockstep-sync/lockstep/daemon/web/ui"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -26,14 +27,14 @@ type appFixture struct {
 	*accessFixture
 	filesApp http.Handler
 	address  string
-	// beforeRead, if set, is called whenever content is about to be read.
-	beforeRead func()
+	// beforeCommit, if set, is called once, when the next move between folders has been planned.
+	beforeCommit func()
 }
 
 func newAppFixture(t *testing.T) *appFixture {
 	f := &appFixture{accessFixture: newAccessFixture(t)}
 	options := accessOptionsOf(f.n)
-	options.Reader = watchedReader{Reader: options.Reader, fixture: f}
+	options.Arranger = watchedArranger{Arranger: options.Arranger, fixture: f}
 	f.shares = access.New(options)
 	f.shares.Register(access.Handlers{Admin: func() access.Admin { return f.admin }, Status: f.n.reporter.Status})
 	f.filesApp = ui.NewPublic(f.shares)
@@ -48,18 +49,27 @@ func newAppFixture(t *testing.T) *appFixture {
 	return f
 }
 
-type watchedReader struct {
-	access.Reader
+type watchedArranger struct {
+	access.Arranger
 	fixture *appFixture
 }
 
-func (r watchedReader) ReadTo(
-	ctx context.Context, f id.Folder, file api.DriveEntry, offset, length int64, w io.Writer,
-) error {
-	if hook := r.fixture.beforeRead; hook != nil {
+func (a watchedArranger) ArrangeAs(ctx context.Context, r drive.Arrangement) (api.ArrangeResult, error) {
+	r.Destination = watchedPrincipal{Principal: r.Destination, fixture: a.fixture}
+	return a.Arranger.ArrangeAs(ctx, r)
+}
+
+type watchedPrincipal struct {
+	drive.Principal
+	fixture *appFixture
+}
+
+func (p watchedPrincipal) Commit(ctx context.Context, b drive.Batch) (uint64, error) {
+	if hook := p.fixture.beforeCommit; hook != nil {
+		p.fixture.beforeCommit = nil
 		hook()
 	}
-	return r.Reader.ReadTo(ctx, f, file, offset, length, w)
+	return p.Principal.Commit(ctx, b)
 }
 
 type httpAnswer struct {
@@ -403,8 +413,7 @@ func TestMoveBetweenFoldersKeepsConcurrentChanges(t *testing.T) {
 	files, err := f.shares.WebDAV(app.user, app.password)
 	f.must(err)
 	kim := f.addApp("kim", "pc")
-	f.beforeRead = func() {
-		f.beforeRead = nil
+	f.beforeCommit = func() {
 		kim.want(204, "PUT", "docs/trip/edited", "new")
 		kim.want(201, "PUT", "docs/trip/added", "new")
 		kim.wantTransfer(201, "MOVE", "docs/trip/renamed", "docs/renamed")

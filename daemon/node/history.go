@@ -20,10 +20,11 @@ type historyLayer struct {
 	authors   author.Source
 
 	// The drive.
-	trees  *drive.Trees
-	reader *drive.Reader
-	writer *drive.Writer
-	photos *catalog.Photos
+	trees    *drive.Trees
+	reader   *drive.Reader
+	writer   *drive.Writer
+	arranger *drive.Arranger
+	photos   *catalog.Photos
 }
 
 // newHistoryLayer returns a layer that must be closed before the stores are.
@@ -66,6 +67,7 @@ func newHistoryLayer(
 		Proposer: consensus.proposer, ReadTo: l.reader.ReadTo, SpoolDir: env.spoolDir(), Reserve: env.settings.Reserve,
 		Cache: storage.collector,
 	})
+	l.arranger = drive.NewArranger(l.writer, func() bool { return !consensus.quorum.Leader().IsZero() })
 	l.photos = catalog.NewPhotos(catalog.PhotosOptions{
 		Machine: stores.machine, Cache: storage.readCache, Files: l.reader, IsPrivate: folders.registry.IsPrivate,
 		IsServer: func() bool { return network.members.IsServer(env.self) }, Log: env.log,

@@ -223,6 +223,7 @@ func (n *node) runCluster(ctx context.Context) error {
 		n.witnesses.Run,
 		n.proposer.Run,
 		func(ctx context.Context) error { return n.writer.MergeRepositories(ctx, n.log) },
+		func(ctx context.Context) error { return n.arranger.Run(ctx, n.access, n.log) },
 		n.detector.Run,
 		n.detector.WatchRefusals,
 		n.follower.Run,

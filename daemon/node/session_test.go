@@ -163,7 +163,7 @@ func (f *accessFixture) wantNoMention(value any, secrets ...string) {
 // These lists are a security boundary. Read docs/design/security.md before you add to them.
 func TestSessionOperationsArePinned(t *testing.T) {
 	f := newAccessFixture(t)
-	const both = "drive/change drive/list drive/locate drive/photo drive/read drive/stat find "
+	const both = "drive/arrange drive/change drive/list drive/locate drive/photo drive/read drive/stat find "
 	for want, c := range map[string]sessionUser{
 		both + "undo": f.browser(api.ShareAddRequest{Name: "Sam Müller", Write: true}),
 		"conflicts conflicts/resolve conflicts/show " + both + "list log photos/days photos/list recent rollback share/audience share/link share/rm shares show undelete undo": f.device("phone", true),

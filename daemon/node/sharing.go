@@ -100,7 +100,7 @@ func accessOptions(
 	receiver *transfer.Receiver, guests *host.Server, apps *appgate.Gate,
 ) access.Options {
 	return access.Options{
-		Machine: stores.machine, Reader: hist.reader, Writer: hist.writer, Receiver: receiver,
+		Machine: stores.machine, Reader: hist.reader, Writer: hist.writer, Arranger: hist.arranger, Receiver: receiver,
 		Now: consensus.quorum.LeaderTime, CheckInformed: guests.CheckInformed, Touch: guests.Touch, Apps: apps,
 		History: hist.history.CommittedOnly(), Rewind: hist.rewind, Conflicts: hist.conflicts, Photos: hist.photos,
 		Alerts: consensus.alerts, LastContact: guests.LastContact, Log: env.log,

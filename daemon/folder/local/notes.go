@@ -17,6 +17,18 @@ func (d *DB) Note(name string) ([]byte, error) {
 	return v, err
 }
 
+// Notes calls fn with the value of each note whose name has a prefix. fn must not keep it.
+func (d *DB) Notes(prefix string, fn func(data []byte)) error {
+	it, err := d.kv.Iter(noteKey(prefix), kv.PrefixEnd(noteKey(prefix)))
+	if err != nil {
+		return err
+	}
+	for it.Next() {
+		fn(it.Value())
+	}
+	return errors.Join(it.Err(), it.Close())
+}
+
 // SetNote stores a small value under a name, or deletes it if data is nil. Unless sync is true, the
 // change is durable only after the next Sync.
 func (d *DB) SetNote(name string, data []byte, sync bool) error {

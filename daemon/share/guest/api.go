@@ -34,6 +34,7 @@ func API(share *ShareState, member api.Handlers) api.Handlers {
 	api.OpFolderMove.Handle(adapted, s.folderMove)
 	api.OpFolderRemove.Handle(adapted, s.folderRemove)
 	api.OpDriveChange.Handle(adapted, refuseDriveChange)
+	api.OpDriveArrange.Handle(adapted, refuseArrangement)
 
 	h := api.Handlers{}
 	for _, op := range api.Operations() {
@@ -68,6 +69,10 @@ func (s service) refuse(_ context.Context, c *api.Call) error {
 
 func refuseDriveChange(_ context.Context, c api.DriveChange, _ io.Reader) (api.DriveEntry, error) {
 	return api.DriveEntry{}, api.NewError(reason.DriveReadOnly(string(c.Path)))
+}
+
+func refuseArrangement(_ context.Context, r api.ArrangeRequest) (api.ArrangeResult, error) {
+	return api.ArrangeResult{}, api.NewError(reason.DriveReadOnly(r.Folder))
 }
 
 func (s service) onlyOwner(action string) error {

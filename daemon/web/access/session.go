@@ -258,6 +258,7 @@ func (s *Session) operations() api.Handlers {
 	api.OpDriveRead.Handle(h, files.read)
 	api.OpDrivePhoto.Handle(h, files.photo)
 	api.OpDriveChange.Handle(h, files.change)
+	api.OpDriveArrange.Handle(h, files.arrange)
 	if !s.isDevice() {
 		api.OpUndo.Handle(h, past.undoOwn)
 		api.OpFind.Handle(h, names.findCurrent)

@@ -65,6 +65,7 @@ type Options struct {
 	Machine  *meta.StateMachine
 	Reader   Reader
 	Writer   Writer
+	Arranger Arranger
 	Receiver *transfer.Receiver
 	Uploads  *resumable.Store
 	AppMeta  *appmeta.Store
@@ -114,8 +115,9 @@ type memory struct {
 	saves, changes *semaphore.Weighted
 	// rewinds and scans admit one request each, because it can read all of history.
 	rewinds, scans *semaphore.Weighted
-	// transfers and mountRenames are used only for a person's own folder, so all their apps share them.
-	transfers            *semaphore.Weighted
+	// arrangements counts those whose source is this share.
+	arrangements *semaphore.Weighted
+	// mountRenames is used only for a person's own folder, so all their apps share it.
 	mountRenames         *rate.Limiter
 	uploads              uploads
 	activity             activity
@@ -232,7 +234,7 @@ func (s *Shares) memoryOf(share meta.Share) *memory {
 			newLinks:   rate.NewLimiter(rate.Every(linkInterval), meta.MaxDeviceLinks),
 			newDevices: rate.NewLimiter(rate.Every(deviceInterval), meta.MaxPersonDevices),
 			scans:      semaphore.NewWeighted(1), rewinds: semaphore.NewWeighted(1),
-			transfers:    semaphore.NewWeighted(maxTransfers),
+			arrangements: semaphore.NewWeighted(maxArrangements),
 			mountRenames: rate.NewLimiter(rate.Every(mountRenameInterval), maxMountRenames),
 			root:         share.Root, adding: make(map[entry.Location]bool),
 		}

@@ -29,7 +29,6 @@ func (h filesAPI) register(web huma.API) {
 	post(web, "taken", "Get the date on which a photo or video was taken", h.taken)
 	post(web, "compare", "Compare two versions line by line", h.compare)
 	post(web, "change", "Create a directory, rename or remove a path, or save a text", h.change, withSavedText)
-	post(web, "move", "Move a file to another folder", h.move)
 	post(web, "arrange", api.OpDriveArrange.Summary, h.arrange)
 	post(web, "conflicts/draft", "Preview the merge of a conflict's two versions", h.draft)
 	post(web, "conflicts/merge", "Resolve a conflict with the merge of its versions, or with edited text", h.merge, withSavedText)

@@ -154,7 +154,7 @@ func activityOf(r *http.Request) gateway.Activity {
 	switch {
 	case name == "zip":
 		return gateway.AppZips
-	case name == "content", name == "uploads", name == "move":
+	case name == "content", name == "uploads", name == "arrange":
 		return gateway.AppTransfers
 	case name == "compare", name == "zip-link", route == "conflicts/draft", route == "conflicts/merge",
 		r.ContentLength < 0, r.ContentLength > smallBody:

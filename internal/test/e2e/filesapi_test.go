@@ -125,14 +125,13 @@ func TestFilesAPIMovesBetweenFolders(t *testing.T) {
 	writeFile(t, n, "other", []byte(film))
 	lockstep(t, ctx, n, 0, "wait")
 
-	const request = `{"from_folder":"docs","from":%q,"folder":"family","path":"film"}`
-	moved := decode[struct{ Removal, Copy uint64 }](t, w.call(200, "move", fmt.Sprintf(request, "film")))
-	w.call(422, "move", fmt.Sprintf(request, "other"), "drive_exists")
+	const request = `{"action":"move","folder":"docs","items":[{"path":%q,"name":"film"}],"to":{"folder":"family"}}`
+	moved := decode[changeResult](t, w.call(200, "arrange", fmt.Sprintf(request, "film")))
+	w.call(200, "arrange", fmt.Sprintf(request, "other"), `"taken":["film"]`)
 	w.expectListing("", "other")
 	w.call(200, "browse", `{"target":{"folder":"family"}}`, `"size":5000000`)
 
-	w.undoChange(changeResult{Revision: moved.Removal})
-	w.call(200, "undo", fmt.Sprintf(`{"target":{"folder":"family"},"rev":{"kind":"number","number":%d}}`, moved.Copy))
+	w.call(200, "undo", fmt.Sprintf(`{"target":{"folder":"family"},"rev":{"kind":"number","number":%d}}`, moved.Revision))
 	w.expectContent("film", film)
 	w.call(200, "browse", `{"target":{"folder":"family"}}`, `"total":0,`)
 }
