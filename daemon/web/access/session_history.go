@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/history/rewind"
+	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -201,31 +202,14 @@ func (a *Access) restore(ctx context.Context, changes []entry.Change) (id.Revisi
 
 // restoreWithKey is like restore for a request, whose key may be zero.
 func (a *Access) restoreWithKey(ctx context.Context, key command.Key, changes []entry.Change) (id.Revision, error) {
-	to := &committer{access: a, share: a.share, room: -1, key: key}
-	if err := a.look(func(s *sight) error { return s.checkPlan(changes) }); err != nil {
-		return 0, err
-	}
-	if err := to.begin(ctx); err != nil {
-		return 0, err
-	}
 	returning := make(map[chunks.File]bool)
 	for _, c := range changes {
 		if c.New.Size > 0 && !c.New.SameContent(c.Old) {
 			returning[workspace.FileOf(c.New.Content)] = true
 		}
 	}
-	release, err := to.save.Keep(ctx, returning)
-	if err != nil {
-		return 0, keepFailure(err)
-	}
-	wait, err := to.propose(ctx, changes)
-	release()
-	if err == nil {
-		err = wait(ctx)
-	}
-	if err != nil {
-		to.save.Abandon(0, to.proposed)
-		return 0, fromRefusal(err)
-	}
-	return to.save.Revision(), nil
+	return a.commitPlanned(ctx, key, command.Move{}, changes, func(save *transfer.StoredSave) (func(), error) {
+		release, err := save.Keep(ctx, returning)
+		return release, keepFailure(err)
+	})
 }
