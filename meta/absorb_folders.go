@@ -216,6 +216,7 @@ func (a *absorber) merge(original Commit, cmd command.CommitCmd, authorName stri
 	}
 	out, err := a.applier.revisions.runCommit(e, header, func(c *commit) error {
 		c.authorName = authorName
+		c.authors = a.branch.State.Shares() // Those that were added on the branch have not been kept yet.
 		if err := c.merge(cmd); err != nil {
 			return err
 		}

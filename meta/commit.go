@@ -31,6 +31,8 @@ type commit struct {
 	head   id.Revision
 	// authorName appears in the names of conflict copies. If it is empty, the author is a member.
 	authorName string
+	// authors knows the shares behind the authors of this commit and earlier ones.
+	authors ShareView
 	// base is the folder before the commit. It also collects read errors, which override the result.
 	base *history.Tree
 	// tree is base plus the versions that have been spilled to the store.
@@ -80,9 +82,13 @@ func (w revisionWriter) runCommit(e logEntry, header Commit, do func(*commit) er
 	c := &commit{t: w.txn, header: header, folder: f, state: s, head: head, base: history.Open(w.txn.db, f.ID, head)}
 	c.tree = c.base
 	c.conflicts.c = c
+	c.authors = w.txn.shares()
 
 	var out Outcome
 	if err = do(c); err == nil {
+		err = c.withdraw()
+	}
+	if err == nil {
 		out, err = c.publish()
 	}
 	err = closeTree(c.tree, err)

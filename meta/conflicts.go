@@ -25,6 +25,9 @@ func (v *FolderView) Conflicts(fn func(Conflict) error) (err error) {
 		if err != nil {
 			return err
 		}
+		if v.hidesConflict(t.Tree, x) {
+			return t.Err()
+		}
 		x.setPaths(t)
 		if err := t.Err(); err != nil {
 			return err
@@ -43,6 +46,9 @@ func (v *FolderView) Conflict(n uint64) (Conflict, bool, error) {
 		return x, false, err
 	}
 	t := v.paths()
+	if v.hidesConflict(t.Tree, x) {
+		return Conflict{}, false, t.Close()
+	}
 	x.setPaths(t)
 	return x, true, t.Close()
 }

@@ -21,7 +21,15 @@ func (v *FolderView) ConflictsDigest() (id.Digest, error) {
 }
 
 // OpenConflictRecords returns the folder's open conflicts, oldest first. It does not set their paths.
-func (v *FolderView) OpenConflictRecords() ([]Conflict, error) { return v.d.openConflicts(v.folder) }
+func (v *FolderView) OpenConflictRecords() ([]Conflict, error) {
+	open, err := v.d.openConflicts(v.folder)
+	if err != nil || len(open) == 0 {
+		return nil, err
+	}
+	t := v.tree()
+	open = slices.DeleteFunc(open, func(x Conflict) bool { return v.hidesConflict(t, x) })
+	return open, t.Close()
+}
 
 // PurgedBy calls fn for the purged versions of the files that p covered, newest first for each file. If
 // such a file was already deleted and its last content has been pruned, fn gets its tombstone as well,

@@ -15,14 +15,20 @@ import (
 
 // VisibleRecords yields the stored versions of an entry that the guest may know, newest first: those
 // created after the grant, and the one that was live at it. t is the history of the share's folder.
-// A device or a person may know them all.
+// A device or a person may know the earlier ones too. No share may know a withdrawn one.
 func (s Share) VisibleRecords(t *history.Tree, i entry.ID) iter.Seq[history.Record] {
-	if s.Kind.SeesHistory() {
-		return t.Records(i, ^id.Revision(0))
-	}
 	return func(yield func(history.Record) bool) {
 		replaced := ^id.Revision(0) // when the entry got its next version, even if that is pruned
 		for x := range t.Records(i, ^id.Revision(0)) {
+			if t.IsWithdrawn(&x) {
+				return
+			}
+			if s.Kind.SeesHistory() {
+				if !yield(x) {
+					return
+				}
+				continue
+			}
 			if x.Revision <= s.First {
 				if x.IsLive() && replaced > s.First {
 					yield(x)

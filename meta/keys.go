@@ -10,7 +10,7 @@ import (
 )
 
 // Key prefixes. Each comment gives the rest of the key and the value. Package history uses
-// 'v', 'e', 'r' and 'A'.
+// 'v', 'e', 'r', 'A', 'W' and 'X'.
 const (
 	keyApplied   = 'a' // -> applied index, 8 bytes
 	keyCluster   = 'c' // -> rowCluster
@@ -43,6 +43,7 @@ const (
 	keyPerson    = 'F' // person share -> nothing (the index of a person's folders)
 	keyAbandoned = 'B' // hash -> nothing; see View.IsAbandoned
 	keyGap       = 'J' // the log index that ends a gap -> the one before the gap, 8 bytes; see View.InGap
+	keyHidden    = 'Y' // folder revision -> hiddenPart
 )
 
 // Key prefixes that only mirrors use.
@@ -82,6 +83,10 @@ func lateKey(f id.Folder, r id.Revision) []byte {
 
 func moveKey(f id.Folder, m command.MoveID, r id.Revision) []byte {
 	return appendUint64(append(folderKey(keyMove, f), m[:]...), uint64(r))
+}
+
+func hiddenPartKey(f id.Folder, r id.Revision) []byte {
+	return appendUint64(folderKey(keyHidden, f), uint64(r))
 }
 
 func timeKey(f id.Folder, level byte, r id.Revision) []byte {

@@ -59,6 +59,10 @@ func (d reader) commit(f id.Folder, r id.Revision) (Commit, bool, error) {
 		return Commit{}, false, err
 	}
 	c, err := decodeCommit(f, r, b)
+	if err != nil {
+		return Commit{}, false, err
+	}
+	c, err = d.withoutHidden(c)
 	return c, err == nil, err
 }
 

@@ -1,6 +1,8 @@
 package meta
 
 import (
+	"slices"
+
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
@@ -35,7 +37,22 @@ func Redo(tree *history.Tree, c Commit) []command.CommitCmd {
 		change.Doubtful = before.State == 0 && change.New.Kind == entry.Dir
 		changes = append(changes, change)
 	}
-	return splitCommit(command.CommitCmd{Folder: c.Folder, Origin: origin, Message: c.Message, Move: c.Move}, changes)
+	plain := command.CommitCmd{Folder: c.Folder, Origin: origin, Message: c.Message}
+	step := plain
+	step.Move = c.Move
+	if c.Move.Step != command.MoveWithdraw {
+		return splitCommit(step, changes)
+	}
+	// A machine may repeat the commits of several authors in its own name, and could then withdraw more than c did.
+	var withdrawn, others []entry.Change
+	for _, change := range changes {
+		if tree.WasWithdrawn(change.ID, c.Revision) {
+			withdrawn = append(withdrawn, change)
+		} else {
+			others = append(others, change)
+		}
+	}
+	return slices.Concat(splitCommit(step, withdrawn), splitCommit(plain, others))
 }
 
 // splitCommit spreads changes over as many copies of empty as they need.

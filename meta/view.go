@@ -73,7 +73,7 @@ func (v *View) Shares() ShareView { return ShareView{v.d} }
 func (v *View) Keepers(f id.Folder) KeeperView { return KeeperView{v.d, f} }
 
 // Rows returns the encoded state, for copying it to another database. It is valid until Close.
-func (v *View) Rows() kv.Reader { return v.snap }
+func (v *View) Rows() kv.Reader { return v.d.r }
 
 // AppliedIndex returns the index of the last log entry reflected in the view.
 func (v *View) AppliedIndex() (uint64, error) { return v.d.applied() }

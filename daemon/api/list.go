@@ -61,6 +61,8 @@ type ListPage struct {
 	Next string `json:"next,omitempty"`
 	// Notice is set if a different revision was used than the one requested.
 	Notice string `json:"notice,omitempty"`
+	// LastHidden is meta.FolderView.LastHidden. A remembered listing, even of the same revision, is wrong once that changes.
+	LastHidden uint64 `json:"-"`
 }
 
 // ListEntry describes a path, or the last retained version of a deleted one.

@@ -165,7 +165,7 @@ func (w *Writer) ChangeWith(
 }
 
 func (w *Writer) readCommitted(fn func(*meta.View) error) error {
-	v := w.opts.Machine.View()
+	v := meta.SharedState{StateMachine: w.opts.Machine}.View()
 	defer v.Close()
 	return fn(v)
 }

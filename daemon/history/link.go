@@ -12,14 +12,14 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Committed resolves PATH@REV in committed history, where other machines find the same. The version is
-// a directory with a zero ID for a folder's root. If r is zero, it reads the head and returns revision 0.
+// Committed resolves PATH@REV as shares see it: in committed history, where other machines find the same.
+// The version is a directory with a zero ID for a folder's root. If r is zero, it reads the head and returns revision 0.
 func (s *Service) Committed(t api.Target, r api.Rev) (meta.Folder, meta.Version, id.Revision, error) {
 	f, _, p, err := s.current.source.resolve(t)
 	if err != nil {
 		return f, meta.Version{}, 0, err
 	}
-	v := s.current.views.Committed()
+	v := s.current.views.ForShares().Committed()
 	defer v.Close()
 	folder := v.In(f.ID)
 	head, err := folder.Head()
@@ -62,9 +62,9 @@ func (s *Service) OpenRevision(f meta.Folder, r api.Rev) (v *meta.View, c meta.C
 	return v, found.Commit, revisions.PublicNumber(v.In(f.ID), found.Revision), nil
 }
 
-// CommittedOnly returns a Library for clients that may see neither queued saves nor checkpoints. It needs no Close.
-func (s *Service) CommittedOnly() *Library {
+// ForShares returns a Library without queued saves, checkpoints or what is withdrawn. It needs no Close.
+func (s *Service) ForShares() *Library {
 	committed := *s.current
-	committed.views = committed.views.WithoutQueue()
+	committed.views = committed.views.ForShares()
 	return newLibrary(&committed, nil, nil, nil)
 }

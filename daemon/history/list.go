@@ -69,9 +69,13 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 	if p != "" && self.Entry.Kind == entry.Absent && !listsDeleted {
 		return page, s.resolver.NotExistError(v, f, p, c.Revision)
 	}
+	lastHidden, err := folder.LastHidden()
+	if err != nil {
+		return page, err
+	}
 	page = api.ListPage{
 		Folder: f.Name, Revision: revisions.PublicNumber(folder, c.Revision), Notice: c.Notice,
-		List: []api.ListEntry{},
+		List: []api.ListEntry{}, LastHidden: uint64(lastHidden),
 	}
 	page.Path, page.PathB64 = api.EncodePath(string(p))
 	if self.Entry.Kind == entry.Dir {

@@ -176,12 +176,17 @@ func (l *logQuery) completesSave(r id.Revision) bool {
 	return save != nil && save.Revision == r
 }
 
-// emitCommit emits c, which follows a run of prunedBefore pruned revisions, unless it is only a step.
+// emitCommit emits c, which follows a run of prunedBefore pruned revisions, unless it is only a step or is withdrawn.
 func (l *logQuery) emitCommit(c meta.Commit, prunedBefore uint64) error {
 	save := l.saveAt(c.Revision)
 	isStep := save != nil && l.saves.Last(save) != c.Revision
 	isScratch := save == nil && l.joinsSteps() && l.saves.OnlyScratch(c)
-	isMinor := isStep || isScratch
+	lastHidden, err := l.folder.LastHidden()
+	if err != nil {
+		return err
+	}
+	isWithdrawn := c.Changes == 0 && c.Revision <= lastHidden
+	isMinor := isStep || isScratch || isWithdrawn
 	if isMinor && prunedBefore == 0 { // The gap is worth showing.
 		return nil
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/web/resumable"
 	"github.com/lockstep-sync/lockstep/daemon/web/site"
 	"github.com/lockstep-sync/lockstep/daemon/web/ui"
+	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // sharingLayer serves those who are not members: guests, and visitors with a login, a link or a device.
@@ -100,9 +101,10 @@ func accessOptions(
 	receiver *transfer.Receiver, guests *host.Server, apps *appgate.Gate,
 ) access.Options {
 	return access.Options{
-		Machine: stores.machine, Reader: hist.reader, Writer: hist.writer, Arranger: hist.arranger, Receiver: receiver,
+		Machine: meta.SharedState{StateMachine: stores.machine},
+		Reader:  hist.reader, Writer: hist.writer, Arranger: hist.arranger, Receiver: receiver,
 		Now: consensus.quorum.LeaderTime, CheckInformed: guests.CheckInformed, Touch: guests.Touch, Apps: apps,
-		History: hist.history.CommittedOnly(), Rewind: hist.rewind, Conflicts: hist.conflicts, Photos: hist.photos,
+		History: hist.history.ForShares(), Rewind: hist.rewind, Conflicts: hist.conflicts, Photos: hist.photos,
 		Alerts: consensus.alerts, LastContact: guests.LastContact, Log: env.log,
 		HasLeader: func() bool { return !consensus.quorum.Leader().IsZero() },
 		Spool:     spool.Dir{Path: env.spoolDir(), Reserve: env.settings.Reserve, Cache: storage.collector},

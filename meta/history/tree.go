@@ -33,6 +33,8 @@ const (
 	keyAlias    = 'A' // version -> entry, proposed location, actual location
 	keyMark     = 'W' // entry -> nothing; see MarkKey
 
+	keyWithdrawal = 'X' // entry -> revision; see withdrawalKey
+
 	prefixLen   = 1 + len(id.Folder{})
 	idLen       = len(entry.ID{})
 	revisionLen = 8
@@ -43,6 +45,10 @@ const (
 type table struct {
 	buf []byte
 	it  *kv.Iter
+}
+
+func openTable(kind byte, f id.Folder) table {
+	return table{buf: append(append(make([]byte, 0, 96), kind), f[:]...)}
 }
 
 func (x *table) key(i [idLen]byte) []byte { return append(x.buf, i[:]...) }
@@ -68,11 +74,19 @@ func (t *Tree) revisionKey(p Position) []byte {
 // Tree is a folder's history up to a head revision. It implements [rules.Tree]. After a read fails,
 // all reads return zero values and Err returns the cause. A Tree is not safe for concurrent use.
 type Tree struct {
-	db   kv.Reader
-	head id.Revision
-	err  error
+	db     kv.Reader
+	folder id.Folder
+	head   id.Revision
+	err    error
 
 	versions, names, revisions, aliases, marks table
+	// withdrawals is opened on demand, because few folders have any.
+	withdrawals table
+
+	// shared is db if the Tree hides what is withdrawn, and otherwise nil.
+	shared              *ShareRows
+	lastWithdrawal      id.Revision
+	knowsLastWithdrawal bool
 
 	// last is the result of At for lastQuery. Callers often ask about one entry several times.
 	lastQuery Position
@@ -81,10 +95,12 @@ type Tree struct {
 }
 
 // Open returns the history of folder f. It does no I/O. The caller must close the Tree before db.
+// If db is a *ShareRows, the Tree lacks what is withdrawn.
 func Open(db kv.Reader, f id.Folder, head id.Revision) *Tree {
-	open := func(kind byte) table { return table{buf: append(append(make([]byte, 0, 96), kind), f[:]...)} }
+	open := func(kind byte) table { return openTable(kind, f) }
+	shared, _ := db.(*ShareRows)
 	return &Tree{
-		db: db, head: head,
+		db: db, folder: f, head: head, shared: shared,
 		versions: open(keyVersion), names: open(keyName), revisions: open(keyRevision), aliases: open(keyAlias), marks: open(keyMark),
 	}
 }
@@ -103,7 +119,7 @@ func (t *Tree) corrupt(x *table) { t.Fail(fmt.Errorf("%w: history row %x", ErrCo
 
 // Close releases the Tree's iterators and returns Err. It may be called more than once.
 func (t *Tree) Close() error {
-	for _, x := range []*table{&t.versions, &t.names, &t.revisions, &t.aliases, &t.marks} {
+	for _, x := range []*table{&t.versions, &t.names, &t.revisions, &t.aliases, &t.marks, &t.withdrawals} {
 		if x.it != nil {
 			t.Fail(x.it.Close())
 			x.it = nil
@@ -129,8 +145,20 @@ func (t *Tree) seek(x *table, key []byte, n int) (rest []byte, ok bool) {
 	return bytes.CutPrefix(x.it.Key(), key[:n])
 }
 
-// record decodes the version that seek finds.
-func (t *Tree) record(key []byte, n int) (x Record) {
+// record is like storedRecord, but passes over the versions that the Tree hides.
+func (t *Tree) record(key []byte, n int) Record {
+	x := t.storedRecord(key, n)
+	for x.Revision != 0 && t.hidesAny() && t.IsWithdrawn(&x) {
+		x = t.storedRecord(t.versionKey(x.ID, 0), n) // The entry's older versions are withdrawn too.
+	}
+	if t.err != nil {
+		return Record{}
+	}
+	return x
+}
+
+// storedRecord decodes the version that seek finds.
+func (t *Tree) storedRecord(key []byte, n int) (x Record) {
 	if _, ok := t.seek(&t.versions, key, n); !ok {
 		return x
 	}
@@ -213,7 +241,14 @@ type binding struct {
 	revision id.Revision
 }
 
-func (t *Tree) binding(l entry.Location, r id.Revision) (b binding) {
+func (t *Tree) binding(l entry.Location, r id.Revision) binding {
+	if t.hidesAny() {
+		return t.visibleBinding(l, r)
+	}
+	return t.storedBinding(l, r)
+}
+
+func (t *Tree) storedBinding(l entry.Location, r id.Revision) (b binding) {
 	key := t.nameKey(l, min(r, t.head))
 	rest, ok := t.seek(&t.names, key, len(key)-revisionLen)
 	if !ok {
@@ -275,6 +310,14 @@ const successor = "\x01"
 
 // nextName returns the first name at or after from that was ever used in dir, or "".
 func (t *Tree) nextName(dir entry.ID, from string) string {
+	name := t.nextStoredName(dir, from)
+	for name != "" && t.hidesAny() && t.visibleBinding(entry.Location{Parent: dir, Name: name}, t.head).revision == 0 {
+		name = t.nextStoredName(dir, name+successor)
+	}
+	return name
+}
+
+func (t *Tree) nextStoredName(dir entry.ID, from string) string {
 	rest, ok := t.seek(&t.names, append(t.names.key(dir), from...), prefixLen+idLen)
 	if !ok {
 		return ""
@@ -346,7 +389,12 @@ func (t *Tree) Positions(from, end Position) iter.Seq[Position] {
 				return
 			}
 			p := Position{id.Revision(binary.BigEndian.Uint64(rest)), entry.ID(rest[revisionLen:])}
-			if p.Revision > t.head || p.Compare(end) >= 0 || !yield(p) {
+			if p.Revision > t.head || p.Compare(end) >= 0 {
+				return
+			}
+			mayBeHidden := t.shared != nil && p.Revision <= t.LastWithdrawal()
+			isHidden := mayBeHidden && t.At(p.ID, p.Revision).Revision == 0
+			if !isHidden && !yield(p) {
 				return
 			}
 			key = append(t.revisionKey(p), 0)

@@ -30,6 +30,8 @@ type Views struct {
 	machine   *meta.StateMachine
 	local     *local.DB
 	hasLeader func() bool
+	// forShares selects the views of a meta.SharedState.
+	forShares bool
 
 	cache viewCache
 }
@@ -44,10 +46,17 @@ func NewViews(self id.Node, machine *meta.StateMachine, db *local.DB, hasLeader 
 func (s *Views) Close() { s.cache.clear() }
 
 // Committed returns the history without queued saves. The caller must close it.
-func (s *Views) Committed() *meta.View { return s.machine.View() }
+func (s *Views) Committed() *meta.View {
+	if s.forShares {
+		return meta.SharedState{StateMachine: s.machine}.View()
+	}
+	return s.machine.View()
+}
 
-// WithoutQueue returns views of the same history that never include queued saves. They need no Close.
-func (s *Views) WithoutQueue() *Views { return NewViews(s.self, s.machine, nil, s.hasLeader) }
+// ForShares returns views of the same history that have neither queued saves nor what is withdrawn. They need no Close.
+func (s *Views) ForShares() *Views {
+	return &Views{self: s.self, machine: s.machine, hasLeader: s.hasLeader, forShares: true}
+}
 
 // For returns the history in which to resolve r. It includes the folders' queued saves, unless those
 // are about to be committed. The caller must close it.
@@ -55,7 +64,7 @@ func (s *Views) For(r api.Rev, folders ...id.Folder) (*meta.View, error) {
 	// Tags and ordinary numbers name committed revisions, so the queue cannot change what they mean.
 	committedNumber := r.Kind == api.RevNumber && !api.IsQueued(r.Number)
 	if s.local == nil || r.Kind == api.RevTag || committedNumber {
-		return s.machine.View(), nil
+		return s.Committed(), nil
 	}
 	for _, f := range folders {
 		waiting := false
@@ -80,7 +89,7 @@ func (s *Views) For(r api.Rev, folders ...id.Folder) (*meta.View, error) {
 			return s.Queued(slices.Compact(folders)...)
 		}
 	}
-	return s.machine.View(), nil
+	return s.Committed(), nil
 }
 
 // Queued returns the history with the folders' queued saves. The caller must close it.

@@ -45,7 +45,7 @@ func (s *Service) OnBehalfOf(share meta.Share, paths meta.GuestPaths, commit Com
 	}
 	// Its authors only suspend shares. See authorOf.
 	return &Service{
-		views: s.views, resolver: s.resolver, resolveTarget: resolve, quorum: s.quorum, checker: s.checker,
+		views: s.views.ForShares(), resolver: s.resolver, resolveTarget: resolve, quorum: s.quorum, checker: s.checker,
 		authors:        s.authors,
 		hasCheckpoints: func() bool { return false },
 		delegate:       &delegate{share: share, paths: paths, commit: commit},

@@ -334,7 +334,7 @@ func nameInUse(op, folder string, by meta.Share) error {
 // describeRoot fills in the fields of out that say which file or directory a link or login shows, at which revision,
 // and whether that file or directory still exists.
 func (s *Service) describeRoot(out *api.Guest, link meta.Share) {
-	v := s.opts.Machine.View()
+	v := meta.SharedState{StateMachine: s.opts.Machine}.View()
 	defer v.Close()
 	tree := linkroot.Open(v, link)
 	defer tree.Close() // Failures of the store are reported elsewhere.

@@ -20,7 +20,7 @@ func (s *Service) previewLink(ctx context.Context, action string, r api.ShareLin
 	if err != nil {
 		return api.ShareLink{}, err
 	}
-	v := s.opts.Machine.View()
+	v := meta.SharedState{StateMachine: s.opts.Machine}.View()
 	defer v.Close()
 	shows, err := countShown(ctx, v.In(subject.folder.ID), subject)
 	if err != nil {

@@ -2,8 +2,8 @@
 // protocol. The mirror is the guest's copy of the history, which is built from those items.
 //
 // A member (one of the owner's machines) runs a [Reader] for each connection. The Reader decides what the guest may
-// see: the entries that existed when the share was granted, and all later versions. The guest passes the items to an
-// [Importer], which validates each of them because the owner is not trusted.
+// see: the entries that existed when the share was granted, and all later versions that are not withdrawn. The guest
+// passes the items to an [Importer], which validates each of them because the owner is not trusted.
 package feed
 
 import (
@@ -49,6 +49,8 @@ type Reader struct {
 type revision struct {
 	cursor protocol.Cursor
 	page   int
+	// lastWithdrawal is that of the folder when page 0 was read.
+	lastWithdrawal id.Revision
 	// dirs and next say where the next page begins. The first revision is a snapshot, which is read by walking the
 	// directory tree, and dirs is the stack of that walk. Later revisions are read as a list of changes, and next is
 	// the position in that list.
@@ -124,9 +126,10 @@ func (r *Reader) readPage(src *source, budget *int) (*protocol.Batch, error) {
 	}
 	cursor := cursorOf(commit.Base())
 	// Begin at page 0 for a new revision. Also begin again if the revision that was partly sent has been pruned since,
-	// so that another revision now follows the cursor.
-	if r.sending == nil || r.sending.cursor != cursor {
-		r.sending = &revision{cursor: cursor, dirs: []dirPosition{{id: entry.Root}}}
+	// so that another revision now follows the cursor, or if the pages so far may have entries that are withdrawn now.
+	lastWithdrawal := src.tree.LastWithdrawal()
+	if r.sending == nil || r.sending.cursor != cursor || r.sending.lastWithdrawal != lastWithdrawal {
+		r.sending = &revision{cursor: cursor, lastWithdrawal: lastWithdrawal, dirs: []dirPosition{{id: entry.Root}}}
 		r.sending.next.Revision = id.Revision(r.cursor.Revision) + 1
 	}
 	batch := &protocol.Batch{Page: r.sending.page, After: r.cursor, Cursor: cursor}

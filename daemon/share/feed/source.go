@@ -61,9 +61,19 @@ func (s *source) retained(r id.Revision) (before, after id.Revision) {
 }
 
 // following returns the revision to send after c: the next one that has not been pruned, and that is no older than the
-// grant. c must not be at the head.
+// grant. It also passes over the revisions whose tree is not valid without their withdrawn versions. c must not be at
+// the head.
 func (s *source) following(c protocol.Cursor) (meta.Commit, error) {
-	_, r := s.retained(max(id.Revision(c.Revision)+1, s.share.First))
+	first := max(id.Revision(c.Revision)+1, s.share.First)
+	_, r := s.retained(first)
+	for first <= min(r, s.tree.LastWithdrawal()) {
+		until, err := s.folder.SkipWithdrawnMoves(first, r)
+		if err != nil {
+			return meta.Commit{}, err
+		}
+		first = r + 1
+		_, r = s.retained(until)
+	}
 	commit, ok, err := s.folder.Commit(r)
 	if err == nil && !ok {
 		err = fmt.Errorf("read the feed: revision %s is missing", r)
@@ -90,7 +100,7 @@ func (s *source) purgesAfter(n uint64) ([]meta.Purge, error) {
 // It returns how many it added. It leaves out save times and conflict origins, because they would reveal history from
 // before the grant.
 func (s *source) readLive(r *revision, batch *protocol.Batch, limit int) int {
-	tree := history.Open(s.view.Rows(), s.share.Folder, id.Revision(r.cursor.Revision))
+	tree := history.Open(&history.ShareRows{Reader: s.view.Rows()}, s.share.Folder, id.Revision(r.cursor.Revision))
 	for len(r.dirs) > 0 && len(batch.Versions) < limit {
 		dir := &r.dirs[len(r.dirs)-1]
 		var x entry.Version
@@ -125,7 +135,9 @@ func (s *source) readChanges(r *revision, batch *protocol.Batch, limit int) (exa
 		}
 		examined++
 		x := s.tree.At(p.ID, last)
-		if x.Revision == p.Revision && s.isVisible(x) {
+		// The guest may have received a withdrawn entry before, so it needs the deletion, but nothing else.
+		isHidden := s.tree.IsWithdrawn(&x) && !isRemoved(x)
+		if x.Revision == p.Revision && s.isVisible(x) && !isHidden {
 			batch.Versions = append(batch.Versions, s.versionOf(x, last))
 		}
 	}
@@ -135,6 +147,9 @@ func (s *source) readChanges(r *revision, batch *protocol.Batch, limit int) (exa
 // versionOf converts x, a version that the guest may see, into its wire form. at is the revision in which x is sent.
 func (s *source) versionOf(x history.Record, at id.Revision) protocol.Version {
 	v := protocol.Version{Entry: x.ID, Version: x.Version.Version, State: x.State, Saved: x.Saved}
+	if s.tree.IsWithdrawn(&x) {
+		return v
+	}
 	if isRemoved(x) && !s.wasLiveBefore(x) {
 		// x deletes an entry that was already hidden, such as the losing side of a conflict. Send no value, because
 		// the name and content may date from before the grant.
@@ -182,6 +197,12 @@ func (s *source) isVisible(x history.Record) bool {
 	return previous.IsLive() || previous.Revision > first
 }
 
+// isShown reports whether the guest is sent the value of an entry's newest version.
+func (s *source) isShown(i entry.ID) bool {
+	x := s.tree.At(i, s.head)
+	return s.isVisible(x) && !s.tree.IsWithdrawn(&x)
+}
+
 // conflicts returns the open conflicts between visible entries.
 func (s *source) conflicts() ([]protocol.Conflict, error) {
 	records, err := s.folder.OpenConflictRecords()
@@ -190,7 +211,7 @@ func (s *source) conflicts() ([]protocol.Conflict, error) {
 	}
 	var open []protocol.Conflict
 	for _, x := range records {
-		if !s.isVisible(s.tree.At(x.ID, s.head)) || !s.isVisible(s.tree.At(x.CopyID, s.head)) {
+		if !s.isShown(x.ID) || !s.isShown(x.CopyID) {
 			continue
 		}
 		conflict := protocol.Conflict{Entry: x.ID, Copy: x.CopyID, Kind: x.Kind.String()}

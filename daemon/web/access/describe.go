@@ -214,6 +214,9 @@ func (a *activity) lastChange(s *sight, head id.Revision) id.Revision {
 
 // hasChanged reports whether an entry has changed within the root, or has left it, after the revision since.
 func (s *sight) hasChanged(since, head id.Revision) bool {
+	if s.tree.LastWithdrawal() > since { // The tree does not say where.
+		return true
+	}
 	examined := 0
 	for position := range s.tree.Between(since+1, head) {
 		examined++

@@ -210,7 +210,7 @@ func (n *Namespace) heldAt(p id.Path, kind entry.Kind, withCopies bool) (held []
 	}
 	taken := n.visit.Taken(at.access.share.Folder, at.path, kind)
 	shown, isShownKnown := n.visit.Shown(at.access.share.Folder)
-	err = at.access.look(func(s *sight) error {
+	err = at.access.lookAtBacklog(func(s *sight) error {
 		b := backlog{sight: s, app: n.credential, taken: taken, includesOwn: withCopies}
 		entries := b.occupants(at.path)
 		if withCopies && len(entries) > 0 {
@@ -234,6 +234,14 @@ type backlog struct {
 	taken id.Revision
 	// includesOwn counts the app's own saves too. It has yet to download one that BaseOfCopy has made the current version.
 	includesOwn bool
+}
+
+// lookAtBacklog is like look, but includes what is withdrawn. An app that has such entries on its disk would otherwise upload
+// them again, or delete unsent work together with a directory. fn must tell the app of nothing that it was never shown.
+func (a *Access) lookAtBacklog(fn func(*sight) error) error {
+	v := a.shares.opts.Machine.StateMachine.View()
+	defer v.Close()
+	return a.lookIn(v, fn)
 }
 
 // has reports whether the app has yet to apply a revision.

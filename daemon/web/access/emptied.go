@@ -51,7 +51,7 @@ func (n *Namespace) lookAtEach(revisions appgate.Revisions, fn func(*sight, id.R
 		if !ok || a.share.Suspended {
 			continue
 		}
-		err := a.look(func(s *sight) error {
+		err := a.lookAtBacklog(func(s *sight) error {
 			fn(s, revision)
 			return nil
 		})

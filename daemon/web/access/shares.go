@@ -1,8 +1,8 @@
 // Package access decides what a login, a link, a device or a person can see and do. It is the only way from the
 // gateway's hostile clients to a folder.
 //
-// It reads committed history only, follows no symlinks, and checks the share again for every call and for
-// every part of a transfer. Writes are guests' saves, which the state machine judges once more.
+// It reads committed history only, without what is withdrawn, follows no symlinks, and checks the share again for every
+// call and for every part of a transfer. Writes are guests' saves, which the state machine judges once more.
 package access
 
 import (
@@ -62,7 +62,7 @@ type Writer interface {
 
 // Options holds the dependencies of Shares. All are required.
 type Options struct {
-	Machine  *meta.StateMachine
+	Machine  meta.SharedState
 	Reader   Reader
 	Writer   Writer
 	Arranger Arranger
@@ -80,7 +80,7 @@ type Options struct {
 	Touch func(command.ShareID)
 	// LastContact returns when a share was last touched on any machine, or the zero time.
 	LastContact func(command.ShareID) (last time.Time, online bool)
-	// History must have neither queued saves nor checkpoints.
+	// History must be from history.Service.ForShares.
 	History   *history.Library
 	Rewind    *rewind.Service
 	Conflicts *conflicts.Service
@@ -135,7 +135,7 @@ type memory struct {
 
 // New returns a Shares. It does no I/O.
 func New(o Options) *Shares {
-	return &Shares{opts: o, catalog: catalog.New(o.Machine), memories: make(map[command.ShareID]*memory)}
+	return &Shares{opts: o, catalog: catalog.New(o.Machine.StateMachine), memories: make(map[command.ShareID]*memory)}
 }
 
 // Register sets the handlers. Call it once, before any request is served.

@@ -60,6 +60,8 @@ type listing struct {
 	order     order
 	entries   []*listedEntry
 	truncated bool
+	// lastHidden is that of the first page.
+	lastHidden uint64
 }
 
 // sorted returns the listing in the order o. It does not change l.
@@ -106,7 +108,7 @@ func (l *listings) sorted(ctx context.Context, r api.ListRequest, first api.List
 		r.Rev = revisionNumber(first.Revision)
 	}
 	isRemembered := hasRevision && l.last != nil && l.last.owner == callerOf(ctx).Owner && l.last.request == r
-	if !isRemembered {
+	if !isRemembered || l.last.lastHidden != first.LastHidden {
 		l.last = nil
 		all, err := readListing(ctx, r, first)
 		if err != nil {

@@ -146,7 +146,7 @@ func restKeyOf(e api.ListEntry) restKey {
 
 // readListing continues after first, which is the answer to r, until it has all entries or maxListingBytes.
 func readListing(ctx context.Context, r api.ListRequest, first api.ListPage) (*listing, error) {
-	l := &listing{owner: callerOf(ctx).Owner, request: r}
+	l := &listing{owner: callerOf(ctx).Owner, request: r, lastHidden: first.LastHidden}
 	shared := map[restKey]*api.ListEntry{}
 	size := 0
 	err := callerOf(ctx).listRest(ctx, r, first, func(e api.ListEntry) error {
