@@ -82,6 +82,7 @@ func TestNoOperationShowsWhatIsWithdrawn(t *testing.T) {
 				requests = append(requests, map[string]any{
 					"folder": "docs", "target": target, "path": target.Rel, "rev": rev, "file": file, "length": 100, "query": "iary",
 					"want": api.PhotoThumbnail, "deleted": deleted, "recursive": true, "all": true, "sample": 5, "dry_run": true,
+					"entry": file.ID, "number": 1,
 				})
 			}
 		}
