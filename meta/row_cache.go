@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
 // rowCache has the decoded rows that all views of one state share. A request opens many views, and each reads the same
@@ -12,6 +13,7 @@ type rowCache struct {
 	db *kv.DB
 	// records has the rows that satisfy isRecord. The next state inherits it, unless one of them has changed.
 	records, others *rowTable
+	withdrawals     history.WithdrawalCache
 }
 
 // rowTable maps keys to decoded rows. Its zero value is ready for concurrent use.
@@ -53,7 +55,11 @@ type cachedRows struct {
 // remember returns the result of read, which only the first view of a state calls. All callers with one key must ask
 // for the same thing, and must not modify it. What does not exist is not remembered, because strangers choose such keys.
 func remember[T any](d reader, key []byte, read func() (T, bool, error)) (T, bool, error) {
-	rows, isCached := d.r.(*cachedRows)
+	source := d.r
+	if shared, ok := source.(*history.ShareRows); ok { // No withdrawal changes the rows that are cached.
+		source = shared.Reader
+	}
+	rows, isCached := source.(*cachedRows)
 	if !isCached {
 		return read()
 	}

@@ -30,8 +30,16 @@ type SharedState struct{ *StateMachine }
 // opened on its Rows. They do not count in Commit.Changes, which can therefore be zero.
 func (s SharedState) View() *View {
 	v := s.StateMachine.View()
-	v.d = reader{&history.ShareRows{Reader: v.snap}}
+	v.d = reader{v.RowsForShares()}
 	return v
+}
+
+// RowsForShares is like Rows, but a history.Tree that is opened on the result lacks what is withdrawn.
+func (v *View) RowsForShares() *history.ShareRows {
+	if rows, isCached := v.d.r.(*cachedRows); isCached {
+		return &history.ShareRows{Reader: rows, Cache: &rows.cache.withdrawals}
+	}
+	return &history.ShareRows{Reader: v.d.r, Cache: new(history.WithdrawalCache)}
 }
 
 // maxWithdrawalLookback limits the versions that one commit reads in order to decide what it withdraws.

@@ -51,18 +51,24 @@ func readLastWithdrawal(db kv.Reader, f id.Folder) (id.Revision, error) {
 type ShareRows struct {
 	kv.Reader
 
-	// last caches LastWithdrawal, so that a folder without withdrawals costs one read for all of its Trees.
+	// Cache must belong to the snapshot's state.
+	Cache *WithdrawalCache
+}
+
+// WithdrawalCache remembers the results of ShareRows.LastWithdrawal for one state. A folder without withdrawals then
+// costs one read for all of its Trees. The zero value is ready for concurrent use.
+type WithdrawalCache struct {
 	last sync.Map // id.Folder -> id.Revision
 }
 
 // LastWithdrawal returns the newest revision of a folder that has withdrawn anything, or 0.
 func (s *ShareRows) LastWithdrawal(f id.Folder) (id.Revision, error) {
-	if known, ok := s.last.Load(f); ok {
+	if known, ok := s.Cache.last.Load(f); ok {
 		return known.(id.Revision), nil
 	}
 	r, err := readLastWithdrawal(s.Reader, f)
 	if err == nil {
-		s.last.Store(f, r)
+		s.Cache.last.Store(f, r)
 	}
 	return r, err
 }

@@ -100,7 +100,7 @@ func (s *source) purgesAfter(n uint64) ([]meta.Purge, error) {
 // It returns how many it added. It leaves out save times and conflict origins, because they would reveal history from
 // before the grant.
 func (s *source) readLive(r *revision, batch *protocol.Batch, limit int) int {
-	tree := history.Open(&history.ShareRows{Reader: s.view.Rows()}, s.share.Folder, id.Revision(r.cursor.Revision))
+	tree := history.Open(s.view.RowsForShares(), s.share.Folder, id.Revision(r.cursor.Revision))
 	for len(r.dirs) > 0 && len(batch.Versions) < limit {
 		dir := &r.dirs[len(r.dirs)-1]
 		var x entry.Version
