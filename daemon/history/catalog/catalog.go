@@ -30,8 +30,8 @@ type folder struct {
 	marks map[entry.ID]id.Digest
 	// firstMark is the mark of all other directories.
 	firstMark id.Digest
-	// sizes has the results of Size that are still true.
-	sizes map[entry.ID]int64
+	// sizes is as of the cursor.
+	sizes sizes
 }
 
 // New returns an empty Catalog.
@@ -55,9 +55,9 @@ func (c *Catalog) Mark(f id.Folder, dir entry.ID) (mark id.Digest, _ error) {
 }
 
 // Size returns the total size, in bytes, of the files below a directory. The first call for a directory reads all
-// entries below it. Later ones read only the directories that have changed.
+// entries below it. Later ones read only the entries that have changed.
 func (c *Catalog) Size(f id.Folder, dir entry.ID) (size int64, _ error) {
-	err := c.read(f, func(known *folder, tree *history.Tree) { size = known.sizeOf(tree, dir) })
+	err := c.read(f, func(known *folder, tree *history.Tree) { size = known.sizes.measure(tree, dir).bytes })
 	return size, err
 }
 
@@ -111,10 +111,11 @@ func (known *folder) catchUp(v *meta.View, f id.Folder, tree *history.Tree) erro
 	mark := id.Sum(binary.BigEndian.AppendUint64(slices.Concat(f[:], head.Hash[:]), record.Purges))
 	if isUsable {
 		known.markChanges(tree, head.Revision, mark)
+		known.sizes.update(tree, known.cursor.Revision)
 	} else {
 		known.marks = make(map[entry.ID]id.Digest)
 		known.firstMark = mark
-		known.sizes = make(map[entry.ID]int64)
+		known.sizes = make(sizes)
 	}
 	known.cursor = head
 	known.purges = record.Purges
@@ -139,7 +140,6 @@ func (known *folder) markChanges(tree *history.Tree, head id.Revision, mark id.D
 	markUpwards := func(dir entry.ID) {
 		for known.marks[dir] != mark { // The parent of the root is the root.
 			known.marks[dir] = mark
-			delete(known.sizes, dir)
 			dir = tree.Head(dir).Parent
 		}
 	}
@@ -152,21 +152,4 @@ func (known *folder) markChanges(tree *history.Tree, head id.Revision, mark id.D
 			markUpwards(after.ID)
 		}
 	}
-}
-
-func (known *folder) sizeOf(tree *history.Tree, dir entry.ID) int64 {
-	size, isKnown := known.sizes[dir]
-	if isKnown {
-		return size
-	}
-	for child := range tree.Children(dir) {
-		x := tree.Head(child)
-		if x.Kind == entry.Dir {
-			size += known.sizeOf(tree, child)
-		} else {
-			size += x.Size
-		}
-	}
-	known.sizes[dir] = size
-	return size
 }
