@@ -334,7 +334,7 @@ func (c *Cache) limitOf(s *shelf) int64 {
 	}
 	room := c.room - c.lasting.used
 	if c.isDiskACache() {
-		room /= 2 // People's uploads stop where room ends, so a cache that filled it would block them.
+		room /= 2 // People's uploads stop where room ends. Leave them some, so that reads do not take back all that GiveWay frees.
 	}
 	return min(c.opts.Size, room)
 }
@@ -380,6 +380,23 @@ func (c *Cache) Trim() {
 		c.measure()
 		c.shrinkToLimits()
 	}
+}
+
+// Spare returns the bytes that GiveWay can free.
+func (c *Cache) Spare() int64 {
+	c.lock()
+	defer c.mu.Unlock()
+	return c.ordinary.used
+}
+
+// GiveWay evicts the given number of bytes, or as many as it can without lasting objects. It reports whether it has
+// evicted anything.
+func (c *Cache) GiveWay(bytes int64) bool {
+	c.lock()
+	defer c.mu.Unlock()
+	before := c.ordinary.used
+	c.shrink(&c.ordinary, before-bytes)
+	return c.ordinary.used < before
 }
 
 // Clearable returns the bytes that Clear would free.

@@ -36,8 +36,8 @@ var ErrNoSpace = errors.New("the machine has too little free disk space for this
 // ErrLost means that the part of an upload that had arrived is gone.
 var ErrLost = errors.New("the data has been deleted")
 
-// Cache is stored content that can give way to uploads, because a keeper holds it or soon will. It must be safe for
-// concurrent use.
+// Cache is stored content that can give way to uploads, because it was only fetched to be read, or because a keeper holds
+// it or soon will. It must be safe for concurrent use.
 type Cache interface {
 	// Cached returns its approximate size in bytes. It does not block.
 	Cached() int64

@@ -18,6 +18,8 @@ const (
 	keeperGrace = 20 * time.Second
 	// roomCheckInterval is how often a waiting upload notices that a keeper has failed, which no commit announces.
 	roomCheckInterval = time.Second
+	// minGiveWay is the least that the read cache frees for an upload, which may not know how much it lacks.
+	minGiveWay = 16 << 20
 )
 
 // roomMaker connects the uploads that lack room with roomLoop.
@@ -38,17 +40,26 @@ func (r *roomMaker) mayFreeMore(s cacheState) bool {
 	return !s.behind && s.written >= r.lastEvicted.written+minEviction
 }
 
-// Cached implements spool.Cache. The result is that of the last measurement.
+// Cached implements spool.Cache. It adds the read cache to the last measurement of the packs.
 func (c *Collector) Cached() int64 {
+	spare := c.readCache.Spare()
 	c.cache.mu.Lock()
 	defer c.cache.mu.Unlock()
-	return max(0, c.cache.used)
+	return spare + max(0, c.cache.used)
 }
 
-// MakeRoom implements spool.Cache. It has the keepers confirm what they have stored, and evicts that. So on a machine whose
-// disk is only a cache, uploads slow down to the keepers' speed instead of failing.
+// MakeRoom implements spool.Cache. The read cache goes first, because that takes no waiting. Then MakeRoom has the keepers
+// confirm what they have stored, and evicts that. So on a machine whose disk is only a cache, uploads slow down to the
+// keepers' speed instead of failing.
 func (c *Collector) MakeRoom(bytes int64) bool {
-	if s, err := c.measureCache(); err != nil || s.used < max(bytes, minEviction) {
+	s, err := c.measureCache()
+	if err != nil || max(0, s.used)+c.readCache.Spare() < bytes {
+		return false
+	}
+	if c.readCache.GiveWay(max(bytes, minGiveWay)) {
+		return true
+	}
+	if s.used < minEviction {
 		return false
 	}
 	answer := make(chan bool, 1)
