@@ -151,10 +151,14 @@ func (r *Reader) contentOf(f id.Folder, file api.DriveEntry, path string) (ondem
 	if !exists || folder.Removed {
 		return ondemand.File{}, reason.Errorf(reason.UnknownFolder(), "the folder of %q has been removed", path)
 	}
+	copies, err := v.Keepers(f).Replication()
+	if err != nil {
+		return ondemand.File{}, err
+	}
 	content := ondemand.File{
 		File:  chunks.File{Size: file.Size, Content: file.Hash, Manifest: file.Manifest},
 		Epoch: readcache.Epoch{Folder: f, Purges: folder.Purges},
-		Entry: e,
+		Entry: e, IsInBackup: !copies.SoleBackup.IsZero(),
 	}
 	key := versionInEpoch{content.Epoch, e, version}
 	if folder.Purges == 0 || r.knowsUnpurged(key) {

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,6 +42,9 @@ type File struct {
 	Entry entry.ID
 	// Uncached keeps what is pulled out of the read cache.
 	Uncached bool
+	// IsInBackup says that the folder is left to a backup. Each pull from a bucket costs three requests, however
+	// small it is, so such a file comes in few and large pulls.
+	IsInBackup bool
 }
 
 // Fetcher reads files. It is safe for concurrent use.
@@ -141,7 +145,14 @@ func (r *read) writeChunks(ctx context.Context, s *stream, want []fetch.Want, pa
 	if part.end-part.start <= promptBytes {
 		pullBytes = promptBytes
 	}
-	pulled := f.demand(s, want, pullBytes)
+	demanded := want
+	if f.pullsNeighbors(s, want, part) {
+		// Leave a failure to the read that needs those chunks.
+		neighbors, _ := locate(ctx, s.trees, r.file, span{endOf(want[len(want)-1]), min(part.start+backupBytes, r.file.Size)})
+		demanded = slices.Concat(want, neighbors)
+		pullBytes = 2 * backupBytes // The first and the last chunk reach beyond the span.
+	}
+	pulled := f.demand(s, demanded, pullBytes)
 	defer f.release(pulled)
 	if len(pulled) > 0 {
 		f.pullHead(s, part)

@@ -45,6 +45,8 @@ type link struct {
 	free   time.Time // when all that was requested will have been sent
 	pulled map[id.Digest]int
 	bytes  int
+	// chunkPulls counts the pulls that are not for a node.
+	chunkPulls int
 }
 
 func (l *link) Pull(ctx context.Context, _ id.Folder, _ []id.Node, want []fetch.Want, got func(int, []byte) error) (missing []int, _ error) {
@@ -67,6 +69,9 @@ func (l *link) Pull(ctx context.Context, _ id.Folder, _ []id.Node, want []fetch.
 	}
 	arrivals := make([]time.Time, len(want))
 	l.mu.Lock()
+	if want[0].Kind == chunks.Chunk {
+		l.chunkPulls++
+	}
 	if earliest := time.Now().Add(roundTrip); l.free.Before(earliest) {
 		l.free = earliest
 	}
@@ -199,6 +204,41 @@ func TestHeadersAndRangesFetchLittle(t *testing.T) {
 		w.read(4<<20, 3<<20)
 		if got, needed := w.fetched(), headBytes+chunkBytes+3<<20; got > needed+chunkBytes {
 			t.Errorf("fetched %d bytes for %d", got, needed)
+		}
+	})
+}
+
+func TestFileInABackupTakesFewPulls(t *testing.T) {
+	for name, c := range map[string]struct {
+		leaves    int // of 2 MiB
+		readBytes int64
+		maxPulls  int
+	}{
+		"download":       {2, 1 << 20, 1},
+		"large download": {12, 1 << 20, 9},
+		"mount":          {2, kernelRead, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, c.leaves, 0, func(t *testing.T, w *world) {
+				w.file.IsInBackup = true
+				for at := int64(0); at < w.file.Size; at += c.readBytes {
+					w.read(at, c.readBytes)
+				}
+				w.expectPulledOnce()
+				if w.chunkPulls > c.maxPulls {
+					t.Errorf("%d pulls, want at most %d", w.chunkPulls, c.maxPulls)
+				}
+			})
+		})
+	}
+}
+
+func TestHeaderInABackupFetchesLittle(t *testing.T) {
+	run(t, 2, 0, func(t *testing.T, w *world) {
+		w.file.IsInBackup = true
+		w.readInPieces(0, 2*kernelRead)
+		if got := w.fetched(); got > headBytes+chunkBytes {
+			t.Errorf("fetched %d bytes", got)
 		}
 	})
 }

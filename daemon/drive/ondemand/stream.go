@@ -31,6 +31,8 @@ const (
 	aheadBytes = 3 << 20
 	// aheadRank plus the distance from a stream's origin is the rank of a pull ahead.
 	aheadRank = 1 << 20
+	// backupBytes is how much of a file in a backup is pulled at once for a read that wants more than a header.
+	backupBytes = 4 << 20
 
 	// maxHeldBytes and maxHeldObjects stop reading ahead. The first is for all streams, the second for each.
 	maxHeldBytes   = 64 << 20
@@ -193,6 +195,21 @@ func (f *Fetcher) demand(s *stream, want []fetch.Want, pullBytes int) []*object 
 	return objects
 }
 
+// pullsNeighbors reports whether a read of part, which has the chunks want, is to pull the backupBytes from there on.
+func (f *Fetcher) pullsNeighbors(s *stream, want []fetch.Want, part span) bool {
+	if !s.file.IsInBackup {
+		return false
+	}
+	want = f.toPull(s.file, want)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	isHeader := !s.sequential && part.end-part.start <= headBytes
+	if isHeader || f.heldBytes >= maxHeldBytes {
+		return false
+	}
+	return slices.ContainsFunc(want, func(w fetch.Want) bool { return f.objects[objectKey{s.file.Epoch, w.ID}] == nil })
+}
+
 // hold keeps o until the stream has passed end. The caller must hold mu.
 func (s *stream) hold(o *object, end int64) {
 	if s.ctx.Err() == nil && len(s.held) < maxHeldObjects {
@@ -244,6 +261,9 @@ func (f *Fetcher) nextBatch(s *stream) (batch span, due bool) {
 	}
 	start := max(s.planned, s.position)
 	size := min(s.window()/4, aheadBytes)
+	if s.file.IsInBackup {
+		size = aheadBytes
+	}
 	if start+size <= s.target {
 		return span{start, start + size}, true
 	}
@@ -271,7 +291,7 @@ func (f *Fetcher) plan(s *stream) {
 		s.planned = endOf(located[len(located)-1])
 		distance := batch.end - s.origin
 		pullBytes := 2 * aheadBytes
-		if distance <= rampBytes {
+		if distance <= rampBytes && !s.file.IsInBackup {
 			pullBytes = demandBytes
 		}
 		for i, o := range f.acquire(s.file, want, pullBytes, aheadRank+distance) {
