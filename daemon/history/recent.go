@@ -25,9 +25,12 @@ const (
 	// maxListedDeletions replaces maxListed for deletions. Each listed file needs an undo of its own, and whoever
 	// deletes several files by mistake wants them all back.
 	maxListedDeletions = 2
-	// maxRecentCommits limits the commits that are read in one folder. maxRecentChanges limits the changes,
-	// after which large commits are only counted.
-	maxRecentCommits = 10_000
+	// maxRecentCommits limits the commits whose headers are read in one folder. Examining the changes of a commit costs
+	// far more, so maxExaminedCommits limits that, and maxBurstCommits limits it for one burst.
+	maxRecentCommits   = 10_000
+	maxExaminedCommits = 1000
+	maxBurstCommits    = 500
+	// maxRecentChanges limits the changes that are examined, after which large commits are only counted.
 	maxRecentChanges = 10_000
 	// maxCompared limits the earlier versions of a file that isRestore reads.
 	maxCompared = 20
@@ -60,12 +63,13 @@ type burstKey struct {
 type burst struct {
 	action         string
 	newest, oldest meta.Commit
+	commits        int // those that were examined
 	// count is the number of its changes that are news, which decides how it is shown.
 	count  uint64
 	dir    id.Path
 	listed []api.RecentChange // its changes, unless it is summarized
 	// files has all that its commits have changed by its action, whether or not that is news, unless isEstimate is set.
-	// uncounted estimates how many more there are in commits that were too large to read.
+	// uncounted estimates how many more there are in commits that were not read.
 	files      map[entry.ID]bool
 	isEstimate bool
 	uncounted  uint64
@@ -75,6 +79,25 @@ type burst struct {
 
 func (b *burst) continuesWith(c meta.Commit) bool {
 	return b != nil && b.oldest.SavedAt().Sub(c.SavedAt()).Abs() <= burstPause
+}
+
+// onlyCounts reports whether c is one more small commit of a burst that is too long to examine, such as the uploads
+// of a phone.
+func (b *burst) onlyCounts(c meta.Commit) bool {
+	if !b.continuesWith(c) || b.commits < maxBurstCommits {
+		return false
+	}
+	isAlike := c.Node == b.oldest.Node && c.Origin == b.oldest.Origin && c.Move == b.oldest.Move
+	return isAlike && c.Changes <= maxListed
+}
+
+// addEstimate counts the changes of c without knowing what they are.
+func (b *burst) addEstimate(c meta.Commit) {
+	b.action = api.ActionMixed
+	b.dir = ""
+	b.oldest = c
+	b.uncounted += c.Changes
+	b.isEstimate = true
 }
 
 // isSummarized reports whether the burst is reported as one change, instead of one for each file.
@@ -104,7 +127,8 @@ type recentQuery struct {
 	bursts   []*burst
 	open     map[burstKey]*burst // the oldest burst of each kind
 	growing  *burst              // the one that was last added to
-	examined uint64
+	examined uint64              // changes
+	commits  int                 // those that were examined
 	budget   revisions.Budget
 	// toCount has the commits whose bursts may lack files, newest first.
 	toCount []countable
@@ -124,6 +148,20 @@ func (q *recentQuery) run(ctx context.Context) (res api.RecentResult, err error)
 		if len(q.bursts) > q.limit && !q.growing.continuesWith(c) {
 			return errStop
 		}
+		switch {
+		case q.growing.onlyCounts(c):
+			q.growing.addEstimate(c)
+			return nil
+		case q.isSuperseded(c):
+			return nil
+		case q.commits == maxExaminedCommits:
+			res.More = true
+			if q.growing.continuesWith(c) {
+				q.growing.isEstimate = true
+			}
+			return errStop
+		}
+		q.commits++
 		return q.addCommit(c)
 	})
 	if err := ignoreStop(err); err != nil {
@@ -142,6 +180,20 @@ func (q *recentQuery) run(ctx context.Context) (res api.RecentResult, err error)
 		}
 	}
 	return res, q.tree.Err()
+}
+
+// isSuperseded reports whether c changes only one file, of which a newer change has been found. That is cheap to tell,
+// so an editor that saves every few seconds does not push older changes out of reach.
+func (q *recentQuery) isSuperseded(c meta.Commit) bool {
+	if c.Changes != 1 {
+		return false
+	}
+	for p := range q.tree.Between(c.Revision, c.Revision) {
+		if q.seenEntries[p.ID] {
+			return c.DirTimes == 0 || q.tree.Get(p).Kind != entry.Dir
+		}
+	}
+	return false
 }
 
 func (q *recentQuery) addCommit(c meta.Commit) error {
@@ -248,6 +300,9 @@ func (q *recentQuery) extend(c meta.Commit, action string) *burst {
 		b = &burst{action: action, newest: c, files: map[entry.ID]bool{}}
 		q.open[key] = b
 		q.bursts = append(q.bursts, b)
+	}
+	if b.oldest.Revision != c.Revision {
+		b.commits++
 	}
 	b.oldest = c
 	q.growing = b
