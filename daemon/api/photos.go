@@ -66,6 +66,8 @@ const TakenLayout = "2006-01-02T15:04:05"
 
 // Photo is the current version of a photo or a video.
 type Photo struct {
+	// ID is as in PathState.
+	ID      string `json:"id"`
 	Folder  string `json:"folder"`
 	Path    string `json:"path"`
 	PathB64 string `json:"path_b64,omitempty"`

@@ -665,6 +665,12 @@ components:
         notice:
           type: string
           x-omitempty: true
+        path:
+          description: Where the target is at that revision.
+          type: string
+        path_b64:
+          type: string
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -4578,6 +4584,8 @@ components:
         content:
           type: string
         folder:
+          type: string
+        id:
           type: string
         path:
           type: string

@@ -215,7 +215,7 @@ func describe(v *meta.View, f meta.Folder, at place) (_ api.Photo, exists bool, 
 	tree := v.In(f.ID).Entries()
 	x := newestVersion(tree, at.entry)
 	item := api.Photo{
-		Folder: f.Name, Content: x.Hash.String(), Size: x.Size,
+		ID: at.entry.String(), Folder: f.Name, Content: x.Hash.String(), Size: x.Size,
 		Taken: at.taken.time().Format(api.TakenLayout), Video: thumbnail.IsVideo(x.Name),
 	}
 	item.Path, item.PathB64 = api.EncodePath(string(tree.Path(at.entry)))

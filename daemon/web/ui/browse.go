@@ -34,6 +34,8 @@ type browseRequest struct {
 
 type browseResponse struct {
 	Revision     uint64          `json:"revision"`
+	Path         string          `json:"path" doc:"Where the target is at that revision."`
+	PathB64      string          `json:"path_b64,omitempty"`
 	Directory    string          `json:"directory,omitempty" doc:"The ID of the listed directory, unless that is the root."`
 	Notice       string          `json:"notice,omitempty"`
 	Items        []api.ListEntry `json:"items" nullable:"false"`
@@ -218,7 +220,10 @@ func (h filesAPI) browse(ctx context.Context, r browseRequest) (browseResponse, 
 		}
 		defer release()
 	}
-	res := browseResponse{Revision: first.Revision, Directory: first.Directory, Notice: first.Notice, Images: []int{}}
+	res := browseResponse{
+		Revision: first.Revision, Path: first.Path, PathB64: first.PathB64, Directory: first.Directory,
+		Notice: first.Notice, Images: []int{},
+	}
 	found, err := h.listings.sorted(ctx, request, first, order{cmp.Or(r.Sort, "name"), r.Descending, !r.Deleted})
 	if err != nil {
 		return browseResponse{}, err

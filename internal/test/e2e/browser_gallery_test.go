@@ -282,7 +282,7 @@ func TestBrowserGalleryMovesToAnotherFolder(t *testing.T) {
 	}`, own)
 	phone.see("5 B")
 	phone.click("Undo")
-	phone.see("Left 1 item alone")
+	phone.see("Left own.jpg alone")
 	phone.expect("own.jpg", photo)
 }
 

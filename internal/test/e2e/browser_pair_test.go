@@ -76,7 +76,7 @@ func TestBrowserPairAndRevoke(t *testing.T) {
 		a.inspect("device-home")
 
 		a.click(folderName)
-		a.expectMenu("budget.csv", "Select, Download, Make a link, Edit, Versions, Rename, Move, Delete")
+		a.expectMenu("budget.csv", "Select, Download, Make a link, Edit, Versions, Rename, Move, Copy, Delete")
 		a.click("Actions for budget.csv", "Move", "trip", "Move here")
 		a.expect("trip/budget.csv", "train,120\n")
 		a.undo("Moved budget.csv to trip")
@@ -228,7 +228,7 @@ func (a appTest) logIn(name string, flags ...string) {
 func TestBrowserLoginRights(t *testing.T) {
 	runApp(t, householdFiles(), func(a appTest) {
 		a.logIn("anna", "--write")
-		a.expectMenu("tickets.txt", "Select, Download, Edit, Rename, Move, Delete")
+		a.expectMenu("tickets.txt", "Select, Download, Edit, Rename, Move, Copy, Delete")
 		a.seeNo("budget.csv")
 		a.seeNo("History")
 		a.inspect("login-files")

@@ -231,7 +231,7 @@ func TestBrowserPersonLooksAfterThemselves(t *testing.T) {
 	}
 }
 
-// A selection is deleted in one revision for each file. One Undo takes them all back, at once or later on Home.
+// A selection is deleted in one revision. One Undo takes it back, at once or later on Home.
 func TestBrowserPersonUndoesDeletingASelection(t *testing.T) {
 	phone := newPhoneWithServer(t, 5*time.Minute)
 	phone.pairAsSam()
@@ -255,11 +255,11 @@ func TestBrowserPersonUndoesDeletingASelection(t *testing.T) {
 	deleteNotes()
 	phone.click("Dismiss")
 	phone.goTo("Home")
-	phone.click("Undo the deletion of 6 files")
-	phone.see("Recover 6 files?")
+	phone.click("Undo the change to 6 files")
+	phone.see("This changes 6 files")
 	phone.inspect("person-recover")
-	phone.click("Recover")
-	phone.see("Recovered 6 files")
+	phone.click("Undo this change")
+	phone.see("Undid the change to 6 files")
 	if got := phone.run("ls", "sam:"); strings.Count(got, "note") != 6 {
 		t.Errorf("the folder has %s", got)
 	}
@@ -285,8 +285,8 @@ func TestBrowserPersonUndoesAFewDeletionsOnHome(t *testing.T) {
 	phone.see("later.txt")
 	phone.seeNo("Deleted 3 items")
 
-	phone.click("Undo the deletion of 3 files", "Recover")
-	phone.see("Recovered 3 files")
+	phone.click("Undo the change to 3 files", "Undo this change")
+	phone.see("Undid the change to 3 files")
 	if got := phone.run("ls", "sam:"); strings.Count(got, ".txt") != 4 {
 		t.Errorf("the folder has %s", got)
 	}

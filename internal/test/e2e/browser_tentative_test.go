@@ -87,9 +87,9 @@ func TestBrowserUndoesQueuedDeletionsOnHome(t *testing.T) {
 	u.click(selection...)
 	u.click("Delete selected", "Delete")
 	u.see("Deleted 8 items")
-	u.click("Home", "Undo the deletion of 8 files")
-	u.see("Recover 8 files?")
-	u.click("Recover")
+	u.click("Home", "Undo the change to 8 files")
+	u.see("This changes 8 files")
+	u.click("Undo this change")
 	for i := range files {
 		waitContent(t, u.ctx, treePath(u.laptop, fmt.Sprintf("note%d.txt", i)), fmt.Sprint(i))
 	}

@@ -394,13 +394,15 @@ func TestBrowserRestoreElsewhere(t *testing.T) {
 	u.save(u.desktop, "draft.md", tripPlan("Monday"))
 	must(t, os.Rename(treePath(u.desktop, "draft.md"), treePath(u.desktop, "plan.md")))
 	lockstep(t, u.ctx, u.desktop, 0, "wait", "--all")
+	u.save(u.desktop, "plan.md", tripPlan("Friday"))
 	lockstep(t, u.ctx, u.desktop, 0, "folder", "set", folderName, "mode=send")
 
-	u.click(folderName, "Files", "plan.md", "Versions", "Revision 1", "Restore under old name")
-	u.see("It does not replace plan.md")
+	// The file gets its old content, and keeps its new name.
+	u.click(folderName, "Files", "plan.md", "Versions", "Revision 1", "Restore")
+	u.see("Restore plan.md to revision 1?")
 	u.click("Restore")
 	u.see("may not be updated yet")
-	waitContent(t, u.ctx, treePath(u.laptop, "draft.md"), tripPlan("Monday"))
+	waitContent(t, u.ctx, treePath(u.laptop, "plan.md"), tripPlan("Monday"))
 	u.see("All changes sent")
 	u.seeNo("In sync")
 }

@@ -12,6 +12,7 @@ import { Actions, asSentence, ErrorNotice, Icon } from "./basic.js";
  * @property {(() => unknown) | null} [undo]
  * @property {FolderRevision} [change] the last revision of what undo takes back
  * @property {boolean} [failed]
+ * @property {boolean} [stays]
  * @property {Api.Action[] | null} [actions]
  */
 
@@ -24,12 +25,12 @@ const toast = new Store(/** @type {Toast | null} */ (null));
 const dialog = new Store(/** @type {Children} */ (null));
 
 /**
- * notify shows a message. It stays until dismissed if it reports a failure or offers an undo.
+ * notify shows a message. It stays until dismissed if it reports a failure or offers an undo, or if stays is set.
  * @param {string} text
  * @param {Omit<Toast, "text">} options
  */
-export function notify(text, { undo, change, failed } = {}) {
-  toast.set({ text, undo, change, failed });
+export function notify(text, { undo, change, failed, stays } = {}) {
+  toast.set({ text, undo, change, failed, stays });
 }
 
 /**
@@ -77,7 +78,7 @@ export const closeDialog = () => dialog.set(null);
 export function Overlays({ children }) {
   const message = useStore(toast);
   useEffect(() => {
-    if (!message || message.undo || message.failed) return;
+    if (!message || message.undo || message.failed || message.stays) return;
     const timer = setTimeout(dismissToast, 6000);
     return () => clearTimeout(timer);
   }, [message]);

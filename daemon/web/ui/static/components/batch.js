@@ -1,9 +1,10 @@
-// Applying one operation to each selected path.
+// Applying one operation to each item of a selection.
 import { call } from "../lib/api.js";
 import { count, number } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
-import { display, isInside, pathOf, target } from "../lib/path.js";
-import { changedBy } from "../lib/plan.js";
+import { isInDoubt } from "../lib/keys.js";
+import { display, isInside, pathOf, targetOf } from "../lib/path.js";
+import { changedBy, sizeOf } from "../lib/plan.js";
 import { refresh, everywhere } from "../lib/session.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
@@ -11,6 +12,7 @@ import { Loaded, Notice, Warning } from "./basic.js";
 import { Deletions, wordsFor } from "./deletions.js";
 import { firstShown, plannedChange } from "./undo.js";
 
+/** @import { Item } from "../lib/path.js" */
 /** @typedef {keyof typeof operations} Operation */
 
 const MAX_SHOWN = 200;
@@ -41,24 +43,24 @@ function whyUnchanged({ occupied, skipped }) {
 const isChange = (item) => item !== undefined && item.action !== "skip";
 
 /**
- * plan makes a dry run for each path, parents first, and omits those that an earlier one covers. It adds them up
+ * plan makes a dry run for each item, parents first, and omits those that an earlier one covers. It adds them up
  * in the form of a single dry run.
  * @param {Operation} operation
- * @param {(path: string) => Api.RequestOf<Operation>} requestFor
- * @param {string[]} paths @param {AbortSignal} signal
+ * @param {(item: Item) => Api.RequestOf<Operation>} requestFor
+ * @param {Item[]} selected @param {AbortSignal} signal
  */
-async function plan(operation, requestFor, paths, signal) {
-  /** @type {{path: string, previous: number, warning?: string, isCutShort: boolean}[]} */
+async function plan(operation, requestFor, selected, signal) {
+  /** @type {(Item & {previous: number, warning?: string, isCutShort: boolean, tally?: Api.Tally})[]} A step that is done has a tally. */
   const steps = [];
   /** @type {Map<string, Api.RollbackChange>} */
   const listed = new Map();
   const total = { changes: 0, tally: { files: 0, directories: 0, actions: { delete: 0 } } };
   const problems = [];
-  for (const path of paths.toSorted()) {
+  for (const { id, path } of selected.toSorted((a, b) => (a.path < b.path ? -1 : 1))) {
     // A list that is cut short cannot show that it covers a path, which would then be counted twice.
     if (steps.some((step) => step.isCutShort && isInside(path, step.path))) continue;
     try {
-      const { result, items, more } = await call(operation, { ...requestFor(path), dry_run: true }, signal);
+      const { result, items, more } = await call(operation, { ...requestFor({ id, path }), dry_run: true }, signal);
       const added = items.filter((change) => !listed.has(pathOf(change)));
       const repeated = items.filter((change) => isChange(change) && isChange(listed.get(pathOf(change))));
       if (items.length === 0) problems.push(`${display(path)}: ${whyUnchanged(result)}`);
@@ -66,7 +68,7 @@ async function plan(operation, requestFor, paths, signal) {
         const warning = "warning" in result ? result.warning : "";
         const repeatedFiles = repeated.filter((change) => change.kind !== "directory");
         const repeatedDeletions = repeatedFiles.filter((change) => change.action === "delete");
-        steps.push({ path, previous: result.previous, warning, isCutShort: Boolean(more) });
+        steps.push({ id, path, previous: result.previous, warning, isCutShort: Boolean(more) });
         total.changes += result.changes - repeated.length;
         total.tally.files += result.tally.files - repeatedFiles.length;
         total.tally.directories += result.tally.directories - (repeated.length - repeatedFiles.length);
@@ -97,22 +99,28 @@ function describe({ steps, items, problems }) {
     ${problems.length > 0 && html`<${Notice}>${count(problems.length, "item")} will be left alone. ${problems.slice(0, 3).join("; ")}<//>`}`;
 }
 
+/** @param {{tally?: Api.Tally}[]} steps */
+const sumOf = (steps) => ({
+  files: steps.reduce((sum, { tally }) => sum + (tally?.files ?? 0), 0),
+  directories: steps.reduce((sum, { tally }) => sum + (tally?.directories ?? 0), 0),
+});
+
 /**
- * BatchDialog previews and then applies undo, rollback (to rev) or undelete to each of paths. It
- * stops at the first failure, or when it is closed. It calls onApplied with the paths that are done.
+ * BatchDialog previews and then applies undo, rollback (to rev) or undelete to each item. It stops at the first
+ * failure, or when it is closed. It calls onDone with the items that are done.
  * @param {object} props
  * @param {string} props.folder
- * @param {string[]} props.paths
+ * @param {Item[]} props.items
  * @param {Operation} props.operation
  * @param {Api.RequestOf<"rollback">["rev"]} [props.rev]
- * @param {(paths: string[]) => void} props.onApplied
+ * @param {(items: Item[]) => void} [props.onDone]
  */
-export function BatchDialog({ folder, paths, operation, rev, onApplied }) {
+export function BatchDialog({ folder, items, operation, rev, onDone }) {
   const { verb, submit, done, guarded } = operations[operation];
-  /** @param {string} path */
-  const requestFor = (path) => ({ target: target(folder, path), rev });
-  // Finished paths leave the plan, because undoing one again would bring its change back.
-  const [remaining, setRemaining] = useState(paths);
+  /** @param {Item} item */
+  const requestFor = (item) => ({ target: targetOf(folder, item), rev });
+  // Finished items leave the plan, because undoing one again would bring its change back.
+  const [remaining, setRemaining] = useState(items);
   const preview = useLoad((signal) => plan(operation, requestFor, remaining, signal), remaining);
   // One selected directory can stand for thousands of files.
   const subject = preview.data?.result.changes ? changedBy(preview.data) : "your selection";
@@ -121,27 +129,29 @@ export function BatchDialog({ folder, paths, operation, rev, onApplied }) {
   useEffect(() => () => void (closed.current = true), []);
   async function commit() {
     const steps = preview.data?.steps ?? [];
-    /** @type {string[]} */
-    const applied = [];
+    let isOutdated = false;
     try {
-      for (const { path, previous } of steps) {
-        if (closed.current) break;
-        setProgress(`${number(applied.length + 1)} of ${number(steps.length)}…`);
-        await call(operation, { ...requestFor(path), if_unchanged_since: guarded ? previous : undefined });
-        applied.push(path);
+      for (const [index, step] of steps.entries()) {
+        if (step.tally || closed.current) continue;
+        setProgress(`${number(index + 1)} of ${number(steps.length)}…`);
+        const request = { ...requestFor(step), if_unchanged_since: guarded ? step.previous : undefined };
+        step.tally = (await call(operation, request)).result.tally;
       }
     } catch (error) {
-      preview.reload();
+      // After a lost reply the plan stays, so that another try repeats the very request whose outcome is unknown.
+      isOutdated = !isInDoubt(error);
       throw error;
     } finally {
-      const finished = remaining.filter((path) => applied.some((parent) => `${path}/`.startsWith(`${parent}/`)));
-      const isComplete = applied.length === steps.length;
-      if (finished.length > 0) notify(`${done} ${isComplete ? subject : count(finished.length, "item")}`);
+      const applied = steps.filter((step) => step.tally);
+      const finished = remaining.filter(({ path }) => applied.some((step) => isInside(`${path}/`, step.path)));
+      if (applied.length > 0) notify(`${done} ${sizeOf(sumOf(applied))}`);
       refresh();
       setProgress("");
-      const left = remaining.filter((path) => !finished.includes(path));
-      if (applied.length < steps.length) setRemaining(left);
-      onApplied(paths.filter((path) => !left.includes(path)));
+      onDone?.(finished);
+      if (isOutdated) {
+        setRemaining(remaining.filter((item) => !finished.includes(item)));
+        preview.reload();
+      }
     }
   }
   const title = `${verb} ${subject}?`;

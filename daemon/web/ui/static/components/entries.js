@@ -3,12 +3,13 @@ import { authorOf, bytes, dateTime, number } from "../lib/format.js";
 import { useDebounced } from "../lib/hooks.js";
 import { PAGE_SIZE } from "../lib/listing.js";
 import { onLongPress } from "../lib/longpress.js";
-import { display, pathOf } from "../lib/path.js";
+import { display, itemOf } from "../lib/path.js";
 import { html, useMemo, useRef, useState } from "../lib/view.js";
 import { Button, notifyFailure } from "./actions.js";
 import { Badge, Icon, Notice, Pager, Provisional } from "./basic.js";
 
 /** @import { Listing } from "../lib/listing.js" */
+/** @import { Item } from "../lib/path.js" */
 /** @typedef {ReturnType<typeof useSelection>} Selection */
 
 const iconPatterns = Object.entries({
@@ -60,82 +61,66 @@ export function useSearch() {
 }
 
 /**
- * pathsBetween returns the paths of the entries from one path to another, or none if either is not among them.
- * @param {Api.ListEntry[]} entries @param {string} start @param {string} end
- */
-export function pathsBetween(entries, start, end) {
-  const paths = entries.map((entry) => pathOf(entry));
-  const ends = [paths.indexOf(start), paths.indexOf(end)];
-  return ends.includes(-1) ? [] : paths.slice(Math.min(...ends), Math.max(...ends) + 1);
-}
-
-/**
- * useSelection holds the selected paths across pages. A change of scope clears it.
+ * useSelection holds the keys of the selected items across pages. A change of scope clears it.
  * @param {string} scope
  * @param {(start: any, end: any) => string[] | Promise<string[]>} [between] returns what a click with Shift selects,
  *   given the positions of that item and of the one that was clicked before
  */
 export function useSelection(scope, between = () => []) {
-  const none = useMemo(() => ({ scope, paths: /** @type {Set<string>} */ (new Set()) }), [scope]);
+  const none = useMemo(() => ({ scope, keys: /** @type {Set<string>} */ (new Set()) }), [scope]);
   const [state, setState] = useState(none);
-  const { paths } = state.scope === scope ? state : none;
+  const { keys } = state.scope === scope ? state : none;
   const lastPosition = useRef(/** @type {unknown} */ (null));
   /** @param {string[]} changed @param {boolean} selected */
   function set(changed, selected) {
     setState((current) => {
-      const next = new Set(current.scope === scope ? current.paths : []);
-      for (const path of changed) {
-        if (selected) next.add(path);
-        else next.delete(path);
+      const next = new Set(current.scope === scope ? current.keys : []);
+      for (const key of changed) {
+        if (selected) next.add(key);
+        else next.delete(key);
       }
-      return { scope, paths: next };
+      return { scope, keys: next };
     });
   }
   /**
    * gestures returns the listeners for an item's row or tile. A long press selects the item. So does a click, instead
    * of opening it, if Shift is held or something is selected already.
-   * @param {string} path @param {unknown} position
+   * @param {string} key @param {unknown} position
    */
-  function gestures(path, position = path) {
+  function gestures(key, position = key) {
     const isInMenu = (/** @type {Event} */ { target }) => target instanceof Element && target.closest(".more, dialog");
     /** @param {EventOn<HTMLElement, MouseEvent>} event */
     function onClickCapture(event) {
       if (isInMenu(event)) return;
       const isOnCheckbox = event.target.matches("input");
-      const isSelecting = paths.size > 0;
+      const isSelecting = keys.size > 0;
       if (!isOnCheckbox && !isSelecting && !event.shiftKey) return;
       if (!isOnCheckbox) {
         event.preventDefault();
         event.stopPropagation();
-        set([path], !paths.has(path));
+        set([key], !keys.has(key));
       }
       if (event.shiftKey && isSelecting && lastPosition.current) {
         getSelection()?.removeAllRanges(); // The browser has marked the text between the clicks.
         const range = Promise.resolve(between(lastPosition.current, position));
-        range.then((covered) => set(covered, !paths.has(path)), notifyFailure);
+        range.then((covered) => set(covered, !keys.has(key)), notifyFailure);
       }
       lastPosition.current = position;
     }
-    return { onClickCapture, ...onLongPress((event) => isInMenu(event) || set([path], true)) };
+    return { onClickCapture, ...onLongPress((event) => isInMenu(event) || set([key], true)) };
   }
   /** @param {string} label @param {string[]} covered */
   const checkbox = (label, covered) =>
     html`<input
       type="checkbox"
       aria-label=${label}
-      checked=${covered.every((path) => paths.has(path))}
+      checked=${covered.every((key) => keys.has(key))}
       onChange=${(/** @type {EventOn<HTMLInputElement>} */ event) => set(covered, event.target.checked)}
     />`;
-  /** @param {Api.ListEntry[]} entries */
-  function pageCheckbox(entries) {
-    const covered = entries.map((entry) => pathOf(entry));
-    return checkbox("Select this page", covered);
-  }
   return {
-    paths: useMemo(() => [...paths], [paths]),
+    keys: useMemo(() => [...keys], [keys]),
     gestures,
     checkbox,
-    pageCheckbox,
     select: (/** @type {string[]} */ added) => set(added, true),
     deselect: (/** @type {string[]} */ done) => set(done, false),
     clear: () => setState(none),
@@ -143,14 +128,43 @@ export function useSelection(scope, between = () => []) {
 }
 
 /**
+ * useEntrySelection is useSelection for the pages of a listing, of which entries is the current one. An entry stays
+ * selected when it is renamed.
+ * @param {string} scope @param {Api.ListEntry[]} entries
+ */
+export function useEntrySelection(scope, entries) {
+  const listed = new Map(entries.map(itemOf).map((item) => [keyOf(item), item]));
+  const page = [...listed.keys()];
+  /** @param {string} start @param {string} end */
+  function between(start, end) {
+    const ends = [page.indexOf(start), page.indexOf(end)];
+    return ends.includes(-1) ? [] : page.slice(Math.min(...ends), Math.max(...ends) + 1);
+  }
+  const selection = useSelection(scope, between);
+  // What is selected may be on another page by now.
+  const known = useRef(listed);
+  const items = selection.keys.flatMap((key) => listed.get(key) ?? known.current.get(key) ?? []);
+  known.current = new Map([...listed, ...items.map((item) => /** @type {const} */ ([keyOf(item), item]))]);
+  return {
+    ...selection,
+    items,
+    pageCheckbox: selection.checkbox("Select this page", page),
+    deselectItems: (/** @type {Item[]} */ done) => selection.deselect(done.map(keyOf)),
+  };
+}
+
+/** @param {Item} item */
+export const keyOf = (item) => item.id ?? `/${item.path}`;
+
+/**
  * SelectionBar offers its children as the actions for a selection, after the checkbox all.
  * @param {{selection: Selection, all?: Children, children: Children}} props
  */
 export function SelectionBar({ selection, all, children }) {
-  if (selection.paths.length === 0) return null;
+  if (selection.keys.length === 0) return null;
   return html`<div class="selection inline">
     ${all}
-    <strong class="push" role="status">${number(selection.paths.length)} selected</strong>
+    <strong class="push" role="status">${number(selection.keys.length)} selected</strong>
     ${children}
     <button class="quiet" aria-label="Clear" onClick=${selection.clear}><${Icon} name="x" /></button>
   </div>`;

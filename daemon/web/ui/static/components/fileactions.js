@@ -43,10 +43,10 @@ async function shareDirectory({ folder, path }) {
 }
 
 /**
- * @param {Place} place @param {Api.ListEntry} entry @param {(paths: string[]) => void} onGone
+ * @param {Place} place @param {Api.ListEntry} entry @param {import("./arrange.js").Group["onDone"]} onDone
  * @returns {import("./menu.js").MenuItems}
  */
-export function actionsOn(place, entry, onGone) {
+export function actionsOn(place, entry, onDone) {
   const { folder, path, rev } = place;
   const isDirectory = entry.kind === "directory";
   const hasContent = entry.kind !== "symlink";
@@ -58,7 +58,7 @@ export function actionsOn(place, entry, onGone) {
   const save = () => download(versionAt(folder.name, path, rev), isDirectory ? "zip-link" : "link");
   const edit = () => navigate(folderURL(folder.name, "edit", path));
   const showVersions = () => navigate(folderURL(folder.name, "versions", path, { rev: rev && entry.revision }));
-  const restore = () => openDialog(RollbackDialog, { folder: folder.name, path, to: Number(rev) });
+  const restore = () => openDialog(RollbackDialog, { folder: folder.name, id: entry.id, path, to: Number(rev) });
   return [
     hasContent && { label: "Download", icon: "download", action: save },
     hasContent && folder.links && { label: "Make a link", icon: "link", action: () => makeLink(place, isDirectory) },
@@ -66,8 +66,6 @@ export function actionsOn(place, entry, onGone) {
     isEditable && { label: "Edit", icon: "file-text", action: edit },
     hasVersions && { label: "Versions", icon: "clock", action: showVersions },
     isRestorable && { label: "Restore", icon: "rotate-ccw", action: restore },
-    ...(canChange(place)
-      ? rearrangements({ folder: folder.name, paths: [path], onlyFiles: !isDirectory, onGone })
-      : []),
+    ...(rev === undefined ? rearrangements({ folder: folder.name, items: [{ id: entry.id, path }], onDone }) : []),
   ];
 }

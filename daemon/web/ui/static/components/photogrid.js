@@ -117,7 +117,7 @@ function VisiblePart({ box, width, bookmark, retry, ...props }) {
   const from = blocks[0].from;
   const to = blocks[blocks.length - 1].to;
   useLoad((signal) => library.load(from, to, signal), "", `${library.version} ${from} ${to} ${retry}`);
-  const selected = useMemo(() => countByDay(selection.paths), [selection.paths]);
+  const selected = useMemo(() => countByDay(selection.keys), [selection.keys]);
 
   const end = layout.height - innerHeight + coveredHeight();
   const move = (/** @type {number} */ target) => (target > 0 ? moveTo(target) : scrollTo(0, 0));
@@ -147,7 +147,7 @@ function Day({ block, selected = 0, ...props }) {
   /** @param {Event} event */
   function toggle(event) {
     event.preventDefault(); // The box follows the selection, which may have to wait for the day's list.
-    if (isSelected) selection.deselect(selection.paths.filter((key) => parseKey(key).day === day));
+    if (isSelected) selection.deselect(selection.keys.filter((key) => parseKey(key).day === day));
     else library.keys(first, first + count).then(selection.select, notifyFailure);
   }
   /** @type {Map<string | number, Children>} While uploads arrive, two pages of the library can have the same photo. */

@@ -3,7 +3,7 @@ import { call } from "../lib/api.js";
 import { authorOf, briefTime, count, isLater } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { loadPage } from "../lib/listing.js";
-import { baseName, parentOf, pathOf, target } from "../lib/path.js";
+import { baseName, itemOf, parentOf, pathOf, target } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
 import { canRestore, useChange } from "../lib/session.js";
 import { html, useEffect } from "../lib/view.js";
@@ -109,17 +109,17 @@ function Burst({ change }) {
 async function askToRecover({ folder, node, revision: last, first_revision: first = last }) {
   /** @type {Api.RequestOf<"browse">} */
   const request = { target: target(folder), deleted: true, recursive: true, sort: "time", descending: true };
-  const paths = [];
+  const items = [];
   let cursor;
   do {
     const page = await loadPage(request, cursor);
     const sinceFirst = page.items.filter(({ deleted }) => deleted && !isLater(first, deleted.revision));
     const ofBurst = sinceFirst.filter(({ deleted }) => deleted?.node === node && !isLater(deleted.revision, last));
-    paths.push(...ofBurst.map((entry) => pathOf(entry)));
+    items.push(...ofBurst.map(itemOf));
     cursor = sinceFirst.length > 0 ? page.next : undefined; // The pages that follow are older still.
   } while (cursor);
-  if (paths.length === 0) throw new Error("these files are no longer among the deleted ones");
-  openDialog(BatchDialog, { folder, paths, operation: "undelete", onApplied: () => {} });
+  if (items.length === 0) throw new Error("these files are no longer among the deleted ones");
+  openDialog(BatchDialog, { folder, items, operation: "undelete" });
 }
 
 /** @param {{change: Api.RecentChange, path: string, subject: string}} props */

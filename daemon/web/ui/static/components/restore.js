@@ -2,13 +2,16 @@
 import { call } from "../lib/api.js";
 import { count, number, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
-import { baseName, display, pathOf, revision, target } from "../lib/path.js";
+import { isInDoubt } from "../lib/keys.js";
+import { baseName, display, pathOf, revision, target, targetOf } from "../lib/path.js";
 import { areBack, changedBy } from "../lib/plan.js";
 import { admin, everywhere, refresh, titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
-import { ActionBadge, Loaded, Notice, Sentence, Warning } from "./basic.js";
+import { ActionBadge, Loaded, Sentence, Warning } from "./basic.js";
 import { Deletions, wordsFor } from "./deletions.js";
+
+/** @import { Item } from "../lib/path.js" */
 
 /** @type {Record<string, string>} */
 const plannedActions = {
@@ -47,18 +50,22 @@ function Preview({ result, items, more }) {
 /**
  * takeBack rolls back to the state before result. If the files have changed again, or if there is a
  * warning, the user gets a preview instead.
- * @param {string} folder @param {string} path @param {{previous: number, revision: number}} result
+ * @param {string} folder @param {Item} item @param {{previous: number, revision: number}} result
  */
-export async function takeBack(folder, path, result) {
-  const request = { target: target(folder, path), rev: revision(result.previous) };
-  const ask = () => openDialog(RollbackDialog, { folder, path, to: result.previous });
+export async function takeBack(folder, item, result) {
+  const request = { target: targetOf(folder, item), rev: revision(result.previous) };
+  const ask = () => openDialog(RollbackDialog, { folder, ...item, to: result.previous });
   try {
     const preview = await call("rollback", { ...request, dry_run: true });
     if (preview.result.warning) return ask();
     await call("rollback", { ...request, if_unchanged_since: result.revision });
     refresh();
     notify("The change was undone");
-  } catch {
+  } catch (error) {
+    if (isInDoubt(error)) {
+      const undo = () => takeBack(folder, item, result);
+      return notify(`The undo did not finish: ${/** @type {Failure} */ (error).message}`, { failed: true, undo });
+    }
     ask();
   }
 }
@@ -74,11 +81,11 @@ export function suspensionNote({ suspended_shares }) {
 
 /**
  * reportRestored announces a result and offers to undo it.
- * @param {string} text @param {string} folder @param {string} path
+ * @param {string} text @param {string} folder @param {Item} item
  * @param {Api.RollbackResult | Api.UndeleteResult | Api.UndoResult} result
  */
-export function reportRestored(text, folder, path, result) {
-  const undo = () => takeBack(folder, path, result);
+export function reportRestored(text, folder, item, result) {
+  const undo = () => takeBack(folder, item, result);
   const caveats = [
     result.notice,
     suspensionNote(result),
@@ -93,13 +100,13 @@ export function reportRestored(text, folder, path, result) {
 
 /**
  * RollbackDialog previews and then commits a rollback of a folder or path to the revision to.
- * currentPath is the file's present name, which differs from path after a rename.
- * @param {{folder: string, path?: string, currentPath?: string, to: number}} props
+ * With an ID, it restores that file or directory wherever it is now.
+ * @param {{folder: string, id?: string, path?: string, to: number}} props
  */
-export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
-  const request = { target: target(folder, path), rev: revision(to) };
+export function RollbackDialog({ folder, id, path = "", to }) {
+  const request = { target: targetOf(folder, { id, path }), rev: revision(to) };
   const preview = useLoad((signal) => call("rollback", { ...request, dry_run: true }, signal));
-  const name = display(baseName(path)) || titleOf(folder);
+  const name = display(baseName(preview.data ? pathOf(preview.data.result) : path)) || titleOf(folder);
   const verb = path ? "Restore" : "Roll back";
   async function commit() {
     try {
@@ -110,11 +117,11 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
       reportRestored(
         `${path ? "Restored" : "Rolled back"} ${name} to ${revisionName(result.target)}`,
         folder,
-        path,
+        { id, path },
         result,
       );
     } catch (error) {
-      preview.reload();
+      if (!isInDoubt(error)) preview.reload();
       throw error;
     }
   }
@@ -135,21 +142,20 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
   const cause = `${path ? "Restoring" : "Rolling back"} ${subject}`;
   return html`<${Dialog} ...${words} action=${commit} disabled=${!preview.data?.result.changes}>
     ${preview.data && html`<${Deletions} plan=${preview.data} cause=${cause} />`}
-    ${currentPath !== path && html`<${Notice}>This version comes back under its old name, <code>${display(path)}</code>. It does not replace <code>${display(currentPath)}</code>.<//>`}
     <${Loaded} from=${preview}>${describe}<//>
   <//>`;
 }
 
 /**
  * recover brings back a deleted file or directory. It never changes existing files.
- * @param {string} folder @param {string} path
+ * @param {string} folder @param {Item} item
  */
-export async function recover(folder, path) {
-  const { result } = await call("undelete", { target: target(folder, path) });
+export async function recover(folder, item) {
+  const { result } = await call("undelete", { target: targetOf(folder, item) });
   if (result.changes === 0 && result.occupied > 0)
     throw new Error("another file is in its place; rename that file first");
   if (result.changes === 0 && result.skipped) throw new Error(result.notice);
-  reportRestored(`Recovered ${display(baseName(path))}`, folder, path, result);
+  reportRestored(`Recovered ${display(baseName(item.path))}`, folder, item, result);
 }
 
 /**
@@ -161,5 +167,5 @@ export async function recoverSince(folder, since) {
   if (result.changes === 0 && result.occupied > 0)
     throw new Error("other files are in their places; rename those first");
   if (result.changes === 0 && result.skipped) throw new Error(result.notice);
-  reportRestored(areBack(result.tally.files), folder, "", result);
+  reportRestored(areBack(result.tally.files), folder, { path: "" }, result);
 }

@@ -1,13 +1,14 @@
 // Restoring a version that was set aside. The daemon does that by undoing the revision that set it aside.
 import { call } from "../lib/api.js";
 import { useLoad } from "../lib/hooks.js";
+import { isInDoubt } from "../lib/keys.js";
+import { skipReasons } from "../lib/outcome.js";
 import { baseName, display, pathOf, revision, target } from "../lib/path.js";
 import { everywhere } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog } from "./actions.js";
 import { Loaded, Warning } from "./basic.js";
 import { reportRestored } from "./restore.js";
-import { skipReasons } from "./undo.js";
 
 /** @param {Api.ChangesWithUndoResult} plan */
 function describe({ result, items }) {
@@ -33,9 +34,9 @@ export function RestoreSetAsideDialog({ folder, path, rev }) {
     const restored = preview.data?.items.find((item) => item.kind !== "directory");
     try {
       const { result } = await call("undo", request);
-      reportRestored(`Restored ${name}`, folder, restored ? pathOf(restored) : path, result);
+      reportRestored(`Restored ${name}`, folder, { path: restored ? pathOf(restored) : path }, result);
     } catch (error) {
-      preview.reload();
+      if (!isInDoubt(error)) preview.reload();
       throw error;
     }
   }

@@ -40,14 +40,14 @@ export const Doorway = ({ children }) => html`<main class="sign-in"><${Brand} />
 export function Shell({ interval, failure }) {
   const user = useStore(session);
   const error = useStore(outage) ?? failure;
-  const { address } = useStore(route);
+  const { opened } = useStore(route);
   const main = useRef(/** @type {HTMLElement | null} */ (null));
   useLayoutEffect(() => followSession(interval), []);
   useLayoutEffect(() => {
     const isTyping = main.current?.querySelector("input:focus, textarea:focus");
     if (!isTyping) main.current?.focus();
     scrollTo(0, 0);
-  }, [address]);
+  }, [opened]);
   return html`<div class="shell ${error ? "disconnected" : ""}">
     <${Sidebar} user=${user} />
     <main ref=${main} tabindex="-1">

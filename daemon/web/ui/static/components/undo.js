@@ -2,7 +2,9 @@
 import { call } from "../lib/api.js";
 import { count, number, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
-import { display, pathOf, revision, target } from "../lib/path.js";
+import { isInDoubt } from "../lib/keys.js";
+import { skipReasons } from "../lib/outcome.js";
+import { display, pathOf, revision, targetOf } from "../lib/path.js";
 import { sizeOf } from "../lib/plan.js";
 import { admin, everywhere, refresh } from "../lib/session.js";
 import { html } from "../lib/view.js";
@@ -19,16 +21,6 @@ const actions = {
   attributes: "Attributes",
   delete: "Delete",
   skip: "Leave",
-};
-/** @type {Record<string, string>} */
-export const skipReasons = {
-  changed: "it has changed since",
-  occupied: "something else is in its old place",
-  not_empty: "it still has files in it",
-  purged: "its earlier content was purged",
-  pruned: "its earlier version was pruned",
-  untracked: "this revision only started or stopped syncing it",
-  owner_only: "it, or something in it such as a symlink, can be changed only on the owner's computers",
 };
 
 /**
@@ -99,26 +91,26 @@ function report(folder, result, name) {
   ];
   // Edits of the disk can take several revisions, so they are taken back together.
   const undo = result.local
-    ? () => takeBack(folder, "", result)
+    ? () => takeBack(folder, { path: "" }, result)
     : () => openDialog(UndoDialog, { folder, rev: result.revision, name: name && "your undo" });
   refresh();
   notify(parts.filter(Boolean).join("; "), { undo, change: { folder, revision: result.revision } });
 }
 
 /**
- * UndoDialog previews and then takes back the revision rev of a folder, within path. name replaces its number.
- * files is the size of the revision, if the user has just been told that.
- * @param {{folder: string, rev: number, path?: string, name?: string, files?: number}} props
+ * UndoDialog previews and then takes back the revision rev of a folder, within the item that id or path names.
+ * name replaces its number. files is the size of the revision, if the user has just been told that.
+ * @param {{folder: string, rev: number, id?: string, path?: string, name?: string, files?: number}} props
  */
-export function UndoDialog({ folder, rev, path, name, files }) {
-  const request = { target: target(folder, path), rev: revision(rev) };
+export function UndoDialog({ folder, rev, id, path = "", name, files }) {
+  const request = { target: targetOf(folder, { id, path }), rev: revision(rev) };
   const preview = useLoad((signal) => call("undo", { ...request, dry_run: true }, signal));
   async function commit() {
     try {
       const done = await call("undo", request);
       report(folder, done.result, name);
     } catch (error) {
-      preview.reload();
+      if (!isInDoubt(error)) preview.reload();
       throw error;
     }
   }

@@ -1,4 +1,5 @@
 import { Store } from "./hooks.js";
+import { Keys } from "./keys.js";
 
 // The token is in local storage rather than a cookie, because browsers send cookies to every port
 // of a host. The key includes the path, because a proxy can serve several nodes from one origin.
@@ -12,21 +13,57 @@ addEventListener("storage", () => token.set(localStorage.getItem(tokenKey)));
 // While this page ends or replaces its token, a poll may be refused before the answer arrives. That is no news.
 let isEndingToken = false;
 
+/** The operations that change files, and take a key. */
+const keyed = ["change", "arrange", "undo", "undelete", "rollback"];
+const keys = new Keys();
+
+/** The pauses before a change that got no answer is sent again. */
+const REPEAT_AFTER_MS = [250, 1000, 2000];
+
 /**
  * call sends an API request. It throws an Error with the HTTP status, code, hint and paths of the API's error.
+ * A change to files gets a key unless it has one, so that it takes effect once, however often it is sent.
  * @template {Api.Name} N
  * @param {N} operation
  * @param {Api.RequestOf<N>} [request]
  * @param {AbortSignal} [signal]
  * @returns {Promise<Api.ResponseOf<N>>}
  */
-export async function call(operation, request, signal, bearer = token.value) {
+export function call(operation, request, signal, bearer = token.value) {
+  const fields = /** @type {{dry_run?: boolean}} */ (request ?? {});
+  if (!keyed.includes(operation) || fields.dry_run) return send(operation, fields, signal, bearer);
+  return keys.use(JSON.stringify([bearer, operation, fields]), (key) =>
+    untilAnswered(() => send(operation, { key, ...fields }, signal, bearer)),
+  );
+}
+
+/**
+ * untilAnswered repeats a change a few times while no answer arrives.
+ * @template T
+ * @param {() => Promise<T>} attempt
+ */
+async function untilAnswered(attempt) {
+  for (let repeats = 0; ; repeats++) {
+    try {
+      return await attempt();
+    } catch (error) {
+      const failure = /** @type {Failure} */ (error);
+      if (failure.status) throw error;
+      failure.hint = "the change may have been made. It is safe to try again";
+      if (repeats === REPEAT_AFTER_MS.length) throw error;
+    }
+    await new Promise((resolve) => setTimeout(resolve, REPEAT_AFTER_MS[repeats]));
+  }
+}
+
+/** @param {string} operation @param {object} request @param {AbortSignal | undefined} signal @param {string | null} bearer */
+async function send(operation, request, signal, bearer) {
   let response, body;
   try {
     response = await fetch(`api/v1/${operation}`, {
       method: "POST",
       headers: { "Content-Type": "application/json", Authorization: `Bearer ${bearer}` },
-      body: JSON.stringify(request ?? {}),
+      body: JSON.stringify(request),
       // Under the site's policy, no-referrer, some browsers hide the Origin that the server checks.
       referrerPolicy: "same-origin",
       signal,

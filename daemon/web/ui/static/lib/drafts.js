@@ -2,7 +2,16 @@
 import { session } from "./session.js";
 
 /** @typedef {{folder: string, path: string}} Place */
-/** @typedef {Place & {text: string, base: string}} Draft base is the version that the user began with. */
+
+/**
+ * @typedef {object} Edits
+ * @property {string} text
+ * @property {string} base is the version that the text replaces
+ * @property {string} [id] is that of the file
+ * @property {{key: string, text: string}} [unsettled] is a save that may or may not have taken effect
+ */
+
+/** @typedef {Place & Edits} Draft */
 
 /** @type {Map<string, Draft>} The drafts for which the storage had no room. */
 const unstored = new Map();

@@ -1,7 +1,7 @@
 // Pages of a directory, as the browse operation returns them.
 import { call } from "./api.js";
 import { usePages, useStore } from "./hooks.js";
-import { revision } from "./path.js";
+import { pathOf, revision, targetOf } from "./path.js";
 import { refreshes } from "./session.js";
 import { useRef } from "./view.js";
 
@@ -27,17 +27,40 @@ export async function loadPage(request, cursor, signal) {
 }
 
 /**
+ * locate returns an item with its ID, and the path that it has now. It throws if the item is gone.
+ * @param {string} folder @param {import("./path.js").Item} item @param {AbortSignal} [signal]
+ */
+export async function locate(folder, item, signal) {
+  const page = await call("browse", { target: targetOf(folder, item), limit: 1 }, signal);
+  const self = page.items.find((entry) => pathOf(entry) === pathOf(page)); // A file lists itself.
+  return { id: page.directory ?? self?.id, path: pathOf(page), file: self };
+}
+
+/**
+ * isGone reports whether a request has failed because what it names does not exist now.
+ * @param {Failure} [error]
+ */
+export const isGone = (error) => error?.cause?.code === "drive_not_found";
+
+/**
  * useListing is usePages for a browse request. If version is set, the listing follows the head,
  * unless it is costly. Then it is frozen at its revision until reload is called, or the user changes a file.
+ * A listing of the head stays with its directory when that is renamed.
  * @param {Request} request @param {unknown} [version]
  */
 export function useListing(request, version) {
   const id = JSON.stringify([request, useStore(refreshes)]);
   const frozen = useRef(/** @type {{id: string, rev: Request["rev"]} | null} */ (null));
+  const place = JSON.stringify([request.target, request.rev]);
+  const seen = useRef({ place: "", directory: "" });
   /** @param {Cursor | undefined} cursor @param {AbortSignal} signal */
   async function load(cursor, signal) {
     if (frozen.current?.id !== id) frozen.current = null;
-    const page = await loadPage({ ...request, rev: frozen.current?.rev ?? request.rev }, cursor, signal);
+    const entry = seen.current.place === place && seen.current.directory;
+    const target = entry ? { folder: request.target?.folder, entry } : request.target;
+    const page = await loadPage({ ...request, target, rev: frozen.current?.rev ?? request.rev }, cursor, signal);
+    const isHead = (request.rev?.kind ?? "head") === "head";
+    seen.current = { place, directory: (isHead && page.directory) || "" };
     if (version && page.costly) frozen.current = { id, rev: revision(page.revision) };
     return page;
   }
@@ -46,5 +69,8 @@ export function useListing(request, version) {
     frozen.current = null;
     pages.reload();
   }
-  return { ...pages, reload, frozen: frozen.current?.id === id };
+  const followed = seen.current.place === place ? seen.current.directory : "";
+  const directory = pages.data?.directory ?? (followed || undefined);
+  const wasDeleted = followed !== "" && isGone(pages.error);
+  return { ...pages, reload, directory, wasDeleted, frozen: frozen.current?.id === id };
 }

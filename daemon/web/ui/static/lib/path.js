@@ -23,6 +23,20 @@ export function target(folder, path = "") {
 }
 
 /**
+ * Item is a file or directory that a page has shown. Its ID outlasts a rename, and its path is where it was then.
+ * @typedef {{id?: string, path: string}} Item
+ */
+
+/** @param {{id?: string, path: string}} entry is from an API response @returns {Item} */
+export const itemOf = (entry) => ({ id: entry.id, path: pathOf(entry) });
+
+/**
+ * targetOf names an item wherever it is now. The root and a provisional conflict copy have no ID.
+ * @param {string} folder @param {Item} item
+ */
+export const targetOf = (folder, { id, path }) => (id ? { folder, entry: id } : target(folder, path));
+
+/**
  * revision returns the API's form of a revision number. Without a number, it means the head.
  * @param {number | string | null} [number]
  */

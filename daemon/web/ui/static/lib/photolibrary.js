@@ -23,12 +23,13 @@ const NEARBY = 100;
  * selected without loading the day.
  * @param {Api.Photo} photo
  */
-export const keyOf = (photo) => `${dayOf(photo.taken)}/${encodeURIComponent(photo.folder)}/${pathOf(photo)}`;
+export const keyOf = (photo) =>
+  [dayOf(photo.taken), encodeURIComponent(photo.folder), photo.id, pathOf(photo)].join("/");
 
 /** @param {string} key */
 export function parseKey(key) {
-  const [day, folder, ...path] = key.split("/");
-  return { day: Number(day), folder: decodeURIComponent(folder), path: path.join("/") };
+  const [day, folder, id, ...path] = key.split("/");
+  return { day: Number(day), folder: decodeURIComponent(folder), id, path: path.join("/") };
 }
 
 /** Library belongs to one answer of photos/days. Its async methods throw what call throws, and may overlap. */

@@ -8,6 +8,7 @@ import { Store } from "./hooks.js";
 /**
  * @typedef {object} Route Its names and path are percent-encoded.
  * @property {string} address everything before the query
+ * @property {string} opened the address at which the page was opened, before it followed any rename
  * @property {string} page
  * @property {string} [folder]
  * @property {string} [tab]
@@ -24,7 +25,8 @@ function parse() {
   const page = name === "overview" ? "" : name; // Bookmarks and old notifications still have this name for Home.
   const place =
     page === "checkpoints" ? { checkpoint: first, checkpointFolder: second } : { folder: first, tab: second };
-  return { address, page, ...place, path: path.join("/"), query: Object.fromEntries(new URLSearchParams(query)) };
+  const parameters = Object.fromEntries(new URLSearchParams(query));
+  return { address, opened: address, page, ...place, path: path.join("/"), query: parameters };
 }
 
 export const route = new Store(parse());
@@ -58,4 +60,15 @@ export const conflictURL = (id) => `#/conflicts?id=${encodeURIComponent(id)}`;
 /** @param {string} url */
 export function navigate(url) {
   location.hash = url;
+}
+
+/**
+ * followRename gives the page of a folder the path that its file or directory has now. Unlike navigate, it keeps the
+ * page's state and an open dialog.
+ * @param {string} path
+ */
+export function followRename(path) {
+  const { folder = "", tab, query, opened } = route.value;
+  history.replaceState(history.state, "", folderURL(decodeURIComponent(folder), tab, path, query));
+  route.set({ ...parse(), opened });
 }

@@ -1,14 +1,16 @@
 // The text editor. Every keystroke is kept as a draft, until it is saved or the user discards it.
 import { Dialog, dismissToast, openDialog } from "../components/actions.js";
+import { announce } from "../components/announce.js";
 import { Card, ErrorNotice, Loaded, Notice } from "../components/basic.js";
 import { MAX_EDITED_BYTES } from "../components/fileactions.js";
 import { Breadcrumbs } from "../components/history.js";
-import { announce, change } from "../components/organize.js";
 import { call } from "../lib/api.js";
 import { discardDraft, draftOf, keepDraft } from "../lib/drafts.js";
 import { useAction, useLoad } from "../lib/hooks.js";
-import { baseName, decode, display, join, parentOf, versionAt } from "../lib/path.js";
-import { folderURL, searchURL } from "../lib/router.js";
+import { isInDoubt, newKey } from "../lib/keys.js";
+import { locate } from "../lib/listing.js";
+import { baseName, display, fromRaw, parentOf, target, targetOf } from "../lib/path.js";
+import { folderURL } from "../lib/router.js";
 import { folderNamed, refresh } from "../lib/session.js";
 import { decodeText, fromEditable, toEditable } from "../lib/text.js";
 import { html, useLayoutEffect, useRef, useState } from "../lib/view.js";
@@ -19,27 +21,43 @@ import { html, useLayoutEffect, useRef, useState } from "../lib/view.js";
 async function loadText(folder, path, signal) {
   const draft = draftOf({ folder, path });
   if (draft) return draft;
-  const { url, size, version } = await call("link", versionAt(folder, path), signal);
+  const { id } = await locate(folder, { path }, signal);
+  const { url, size, version } = await call("link", { target: targetOf(folder, { id, path }) }, signal);
   if (size > MAX_EDITED_BYTES) throw new Error("this file is too large to edit here. Download it to edit it");
   const response = await fetch(url, { signal });
   if (!response.ok) throw new Error("the file could not be read");
-  return { folder, path, text: decodeText(await response.arrayBuffer()), base: version ?? "" };
+  return { folder, path, id, text: decodeText(await response.arrayBuffer()), base: version ?? "" };
 }
 
 /**
- * addressOfSaved follows a file that was renamed while it was edited. A save tells only its name, so a file that has
- * left its directory is searched for.
- * @param {string} folder @param {string} oldPath @param {string} name
+ * saveText saves the text of a draft, which it reads and changes through draft and update. If an earlier save may have
+ * taken effect, it repeats that first. The text would otherwise conflict with the user's own earlier one.
+ * @param {() => Draft} draft @param {(changes: Partial<Draft>) => void} update
  */
-async function addressOfSaved(folder, oldPath, name) {
-  const isRenamed = name !== "" && name !== decode(baseName(oldPath));
-  const path = isRenamed ? join(parentOf(oldPath), encodeURIComponent(name)) : oldPath;
-  try {
-    await call("link", versionAt(folder, path));
-    return folderURL(folder, "view", path);
-  } catch {
-    return searchURL(decode(baseName(path)));
+async function saveText(draft, update) {
+  /** @param {{key: string, text: string}} save */
+  async function send(save) {
+    const { folder, path, base } = draft();
+    update({ unsettled: save });
+    try {
+      const result = await call("change", { folder, action: "save", path: target(folder, path).rel, base, ...save });
+      update({ unsettled: undefined, base: result.version ?? base });
+      return result;
+    } catch (error) {
+      if (!isInDoubt(error)) update({ unsettled: undefined });
+      throw error;
+    }
   }
+  const { text, unsettled } = draft();
+  if (unsettled?.text === text) return send(unsettled);
+  /** @param {unknown} error */
+  function unlessRefused(error) {
+    if (isInDoubt(error)) throw error;
+  }
+  const earlier = unsettled && (await send(unsettled).catch(unlessRefused));
+  const result = await send({ key: newKey(), text });
+  // After a conflict, the base is the conflict copy, and so that has the new text.
+  return { ...result, conflict: result.conflict || Boolean(earlier?.conflict) };
 }
 
 /** @param {import("./folder.js").PageProps} props */
@@ -51,38 +69,57 @@ export function Edit({ folder, path }) {
 
 /** @param {{start: Draft, write: boolean}} props */
 function Editor({ start, write }) {
-  const { folder, path, base } = start;
+  const { folder, path } = start;
   const name = display(baseName(path));
   const [isResumed] = useState(() => draftOf(start) !== null);
   const [edited, setEdited] = useState(() => toEditable(start.text));
-  const [conflict, setConflict] = useState("");
+  const [conflict, setConflict] = useState(/** @type {{path: string, copy: string} | null} */ (null));
   const area = useRef(/** @type {HTMLTextAreaElement | null} */ (null));
   useLayoutEffect(() => area.current?.focus(), []);
-  const needsSaving = (/** @type {string} */ text) => isResumed || text !== toEditable(start.text);
+  const draft = useRef(start);
+  /** @param {string} text */
+  function needsSaving(text) {
+    const hasSent = draft.current.unsettled !== undefined || draft.current.base !== start.base;
+    return isResumed || hasSent || text !== toEditable(start.text);
+  }
+  /** @param {Partial<Draft>} changes */
+  function update(changes) {
+    // During a slow save, the user may have left, and discarded the draft or typed more in another editor.
+    const isKept = "text" in changes || draftOf(start)?.text === draft.current.text;
+    draft.current = { ...draft.current, ...changes };
+    if (isKept) keepDraft(draft.current);
+  }
 
   /** @param {EventOn<HTMLTextAreaElement>} event */
   function onInput({ target: { value } }) {
     dismissToast(); // An earlier "Saved" is no longer true.
     setEdited(value);
-    if (needsSaving(value)) keepDraft({ ...start, text: fromEditable(value, start.text) });
-    else discardDraft(start);
+    update({ text: fromEditable(value, start.text) });
+    if (!needsSaving(value)) discardDraft(start);
   }
-  const leave = () => location.replace(folderURL(folder, "view", path));
+  /** The file may have been renamed while it was edited. */
+  const pathNow = () =>
+    locate(folder, start).then(
+      (found) => found.path,
+      () => path,
+    );
+  async function leave() {
+    const address = folderURL(folder, "view", await pathNow());
+    if (area.current) location.replace(address);
+  }
   const save = useAction(async () => {
     if (!needsSaving(edited)) return leave();
-    const text = fromEditable(edited, start.text);
-    const result = await change(folder, { action: "save", path, text, base });
-    // During a slow save, the user may have left, or typed more in another tab.
-    if (draftOf(start)?.text === text) discardDraft(start);
+    const result = await saveText(() => draft.current, update);
+    if (draftOf(start)?.text === draft.current.text) discardDraft(start);
     if (result.conflict) {
       refresh();
-      setConflict(encodeURIComponent(result.name ?? ""));
-      if (!area.current) announce(`Someone else changed ${name} too. Both versions are kept`, [], true);
+      const both = { path: await pathNow(), copy: encodeURIComponent(result.name ?? "") };
+      if (area.current) setConflict(both);
+      else announce(`Someone else changed ${name} too. Both versions are kept`, [], true);
       return;
     }
-    const address = await addressOfSaved(folder, path, result.name ?? "");
-    announce(`Saved ${name}`, [result]);
-    if (area.current) location.replace(address);
+    announce(`Saved ${name}`, [{ folder, revision: result.revision }]);
+    if (area.current) location.replace(folderURL(folder, "view", result.path ? fromRaw(result.path) : path));
   });
   const cancel = () => (needsSaving(edited) ? openDialog(DiscardDialog, { draft: start, leave }) : leave());
   /** @param {KeyboardEvent} event */
@@ -93,11 +130,9 @@ function Editor({ start, write }) {
     save.run();
   }
 
-  if (conflict) return html`<${BothKept} folder=${folder} path=${path} copy=${conflict} />`;
-  const failure = save.error && {
-    ...save.error,
-    message: `Not saved, but your text is kept here: ${save.error.message}`,
-  };
+  if (conflict) return html`<${BothKept} folder=${folder} ...${conflict} />`;
+  const state = draft.current.unsettled ? "Your text may not be saved, but it" : "Not saved, but your text";
+  const failure = save.error && { ...save.error, message: `${state} is kept here: ${save.error.message}` };
   return html`<header class="toolbar">
       <h2 class="grow">${name}</h2>
       <button onClick=${cancel}>Cancel</button>

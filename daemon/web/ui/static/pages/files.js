@@ -2,23 +2,24 @@
 import { Dialog, openDialog } from "../components/actions.js";
 import { Card, Empty, Icon, Loaded, Notice, Sentence } from "../components/basic.js";
 import { BatchDialog } from "../components/batch.js";
+import { creations } from "../components/create.js";
 import {
   Commands,
   EntryRow,
   EntryTable,
   iconOf,
+  keyOf,
   labelWithin,
   ListingNote,
   ListingPager,
-  pathsBetween,
   SelectionBar,
+  useEntrySelection,
   useSearch,
-  useSelection,
 } from "../components/entries.js";
 import { actionsOn, canChange, makeLink } from "../components/fileactions.js";
 import { Breadcrumbs, TimePicker } from "../components/history.js";
 import { Menu } from "../components/menu.js";
-import { creations, rearrangements } from "../components/organize.js";
+import { rearrangements } from "../components/organize.js";
 import { Thumbnail, Viewer } from "../components/photos.js";
 import { RollbackDialog } from "../components/restore.js";
 import { DropTarget, UploadButton } from "../components/upload.js";
@@ -26,10 +27,10 @@ import { download } from "../lib/api.js";
 import { Arrangements } from "../lib/arrangements.js";
 import { count, revisionName } from "../lib/format.js";
 import { useListing } from "../lib/listing.js";
-import { pathOf, revision, target, versionAt } from "../lib/path.js";
-import { folderURL, navigate } from "../lib/router.js";
-import { admin, canRestore, useChange } from "../lib/session.js";
-import { html, useState } from "../lib/view.js";
+import { baseName, decode, display, itemOf, pathOf, revision, target, versionAt } from "../lib/path.js";
+import { folderURL, followRename, navigate } from "../lib/router.js";
+import { admin, canRestore, titleOf, useChange } from "../lib/session.js";
+import { html, useLayoutEffect, useState } from "../lib/view.js";
 
 /** @import { PageProps } from "./folder.js" */
 /** @typedef {ReturnType<typeof useDirectory>} Directory */
@@ -87,10 +88,15 @@ function useDirectory({ folder, path, query }) {
   };
   const pages = useListing(request, isPast ? "" : change);
   const entries = pages.data?.items ?? [];
+  const pathNow = pages.data && !isPast ? pathOf(pages.data) : path;
+  useLayoutEffect(() => {
+    if (decode(pathNow) !== decode(path)) followRename(pathNow);
+  }, [pathNow]);
   const currentPaths = isPast ? [] : [path, ...entries.map((entry) => pathOf(entry))];
   return {
     folder,
     path,
+    id: pages.directory,
     /** Links to other directories keep this query. Each has its own view and order. */
     query: otherQuery,
     arrange,
@@ -103,7 +109,7 @@ function useDirectory({ folder, path, query }) {
     /** The revision of a past listing, which is 0 until it is known. */
     rev: isPast ? (pages.data?.revision ?? 0) : undefined,
     view: view ?? (pages.data?.mostlyPhotos ? "grid" : "list"),
-    selection: useSelection(JSON.stringify(wanted), (start, end) => pathsBetween(entries, start, end)),
+    selection: useEntrySelection(JSON.stringify(wanted), entries),
     notHere: admin.value?.useNotHere(folder.name, currentPaths) ?? new Set(),
     /** @param {import("../lib/router.js").NewQuery} changes */
     show: (changes) => navigate(folderURL(folder.name, "files", path, { ...query, ...changes })),
@@ -116,12 +122,13 @@ export function Files(props) {
   const { path, pages, isPast, notHere, selection } = directory;
   const place = { folder: props.folder.name, path };
   const { NotHereNotice, PurgeOption } = admin.value ?? {};
+  if (pages.wasDeleted) return html`<${DeletedDirectory} ...${directory} />`;
   return html`${isPast && html`<${PastNotice} ...${directory} />`}
     ${notHere.has(path) && html`<${NotHereNotice} ...${place} />`}
     <${Card}>
       <${Toolbar} ...${directory} />
       <${ListingNote} pages=${pages} />
-      <div class=${selection.paths.length > 0 ? "selecting" : "unselected"}>
+      <div class=${selection.keys.length > 0 ? "selecting" : "unselected"}>
         <${Loaded} from=${pages}>${() => html`<${Entries} ...${directory} />`}<//>
       </div>
       <${ListingPager} pages=${pages} />
@@ -132,8 +139,20 @@ export function Files(props) {
 }
 
 /** @param {Directory} directory */
-function PastNotice({ folder, path, rev = 0, pages, show }) {
-  const restore = () => openDialog(RollbackDialog, { folder: folder.name, path, to: rev });
+function DeletedDirectory({ folder, path }) {
+  return html`<${Card}>
+    <${Empty} icon="trash" title="${display(baseName(path))} has been deleted, or moved to another folder">
+      <div class="inline">
+        <a class="button" href=${folderURL(folder.name)}>Go to ${titleOf(folder.name)}</a>
+        ${folder.history && html`<a class="button" href=${folderURL(folder.name, "deleted")}>Show deleted files</a>`}
+      </div>
+    <//>
+  <//>`;
+}
+
+/** @param {Directory} directory */
+function PastNotice({ folder, id, path, rev = 0, pages, show }) {
+  const restore = () => openDialog(RollbackDialog, { folder: folder.name, id, path, to: rev });
   const label = path ? "Restore this folder" : "Roll back to here";
   const actions = html`<button onClick=${() => show({ rev: null, time: null })}>Back to now</button>
     ${canRestore(folder.name) && html`<button disabled=${!rev} onClick=${restore}>${label}</button>`}`;
@@ -143,11 +162,11 @@ function PastNotice({ folder, path, rev = 0, pages, show }) {
 }
 
 /**
- * zip downloads paths, or without any, the whole directory.
- * @param {Directory} directory @param {string[]} paths
+ * zip downloads items, or without any, the whole directory.
+ * @param {Directory} directory @param {import("../lib/path.js").Item[]} items
  */
-function zip({ folder, path, rev }, paths = []) {
-  const relative = paths.map((selected) => target(folder.name, selected).rel);
+function zip({ folder, path, rev }, items = []) {
+  const relative = items.map((selected) => target(folder.name, selected.path).rel);
   return download({ ...versionAt(folder.name, path, rev), paths: relative }, "zip-link");
 }
 
@@ -156,7 +175,7 @@ function zip({ folder, path, rev }, paths = []) {
  * @param {Directory} directory
  */
 function link({ folder, path, rev, entries, selection }) {
-  const { paths } = selection;
+  const paths = selection.items.map((item) => item.path);
   if (paths.length > 1) return openDialog(OneLinkDialog, { selected: paths.length });
   const [linked = path] = paths;
   const entry = entries.find((listed) => pathOf(listed) === linked); // The selection may be on another page.
@@ -175,7 +194,7 @@ function OneLinkDialog({ selected }) {
 
 /** @param {Directory} directory */
 function Toolbar(directory) {
-  const { folder, path, query, request, rev } = directory;
+  const { folder, id, path, query, request, rev } = directory;
   const [expanded, setExpanded] = useState(request.search !== "");
   const actions = [
     { label: "Download as zip", icon: "download", action: () => zip(directory) },
@@ -183,7 +202,7 @@ function Toolbar(directory) {
   ];
   const additions = html`<div class="inline additions">
     <${UploadButton} class="primary" folder=${folder.name} path=${path} />
-    <${Menu} subject="New" items=${creations(folder.name, path)}><${Icon} name="plus" />New<//>
+    <${Menu} subject="New" items=${creations({ folder: folder.name, id, path })}><${Icon} name="plus" />New<//>
   </div>`;
   return html`<header class="toolbar ${directory.view === "grid" ? "compact" : ""}">
     <${Breadcrumbs} folder=${folder.name} path=${path} query=${query} />
@@ -230,7 +249,7 @@ function Entries(directory) {
   return html`<${EntryTable}
     event="Modified"
     anonymous=${!folder.history}
-    select=${selection.pageCheckbox(entries)}
+    select=${selection.pageCheckbox}
     order=${order || "name"}
     onOrder=${(/** @type {string} */ sort) => arrange({ sort })}
   >
@@ -244,13 +263,14 @@ function Entries(directory) {
  */
 function present({ folder, path: parent, query, rev, selection, notHere }, entry) {
   const path = pathOf(entry);
+  const key = keyOf(itemOf(entry));
   const label = labelWithin(parent, path);
   // The menu of an item outside the selection could be taken for that of the selection.
-  const isLeftOut = selection.paths.length > 0 && !selection.paths.includes(path);
+  const isLeftOut = selection.keys.length > 0 && !selection.keys.includes(key);
   const allowed = { ...folder, links: folder.links && !isLeftOut };
   const actions = [
-    { label: "Select", icon: "circle-check", action: () => selection.select([path]) },
-    ...actionsOn({ folder: allowed, path, rev }, entry, selection.deselect),
+    { label: "Select", icon: "circle-check", action: () => selection.select([key]) },
+    ...actionsOn({ folder: allowed, path, rev }, entry, selection.deselectItems),
   ];
   const isDirectory = entry.kind === "directory";
   return {
@@ -258,8 +278,8 @@ function present({ folder, path: parent, query, rev, selection, notHere }, entry
     path,
     label,
     href: isDirectory ? folderURL(folder.name, "files", path, query) : folderURL(folder.name, "view", path, { rev }),
-    select: selection.checkbox(`Select ${label}`, [path]),
-    gestures: selection.gestures(path),
+    select: selection.checkbox(`Select ${label}`, [key]),
+    gestures: selection.gestures(key),
     menu: html`<${Menu} subject=${label} items=${actions} />`,
     notHere: notHere.has(path) && !notHere.has(parent), // Otherwise a notice says it.
   };
@@ -286,19 +306,18 @@ function Tile({ entry, path, label, href, select, gestures, menu, notHere, direc
 
 /** @param {Directory} directory */
 function Selected(directory) {
-  const { folder, rev, isPast, view, entries, selection } = directory;
+  const { folder, rev, isPast, view, selection } = directory;
   if (rev === 0) return null;
-  const items = { folder: folder.name, paths: selection.paths };
-  const batch = { ...items, onApplied: selection.deselect };
+  const batch = { folder: folder.name, items: selection.items, onDone: selection.deselectItems };
   const undo = () => openDialog(BatchDialog, { ...batch, operation: "undo" });
   const restore = () => openDialog(BatchDialog, { ...batch, operation: "rollback", rev: revision(rev) });
   const goBack = { label: isPast ? "Restore" : "Undo", icon: "rotate-ccw", action: isPast ? restore : undo };
   const actions = [
-    { label: "Download", icon: "download", action: () => zip(directory, selection.paths) },
+    { label: "Download", icon: "download", action: () => zip(directory, selection.items) },
     canRestore(folder.name) && goBack,
-    ...(canChange(directory) ? rearrangements({ ...items, onGone: selection.deselect }) : []),
+    ...(isPast ? [] : rearrangements(batch)),
   ];
-  return html`<${SelectionBar} selection=${selection} all=${view === "grid" && selection.pageCheckbox(entries)}>
+  return html`<${SelectionBar} selection=${selection} all=${view === "grid" && selection.pageCheckbox}>
     <${Commands} actions=${actions} />
   <//>`;
 }

@@ -2,7 +2,8 @@
 import { Card, Empty, PageHeader } from "../components/basic.js";
 import { SessionProblems } from "../components/folders.js";
 import { DropTarget, UploadButton } from "../components/upload.js";
-import { folderURL } from "../lib/router.js";
+import { useStore } from "../lib/hooks.js";
+import { folderURL, route } from "../lib/router.js";
 import { titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Deleted } from "./deleted.js";
@@ -52,11 +53,12 @@ export function Tabs({ tabs, folder, tab }) {
  * @param {PageProps & {tab: string}} props
  */
 export function FilePages({ folder, tab, path, query }) {
+  const { opened } = useStore(route);
   if (folder.upload_only) return html`<${Inbox} folder=${folder} />`;
   const historyPages = folder.history && { timeline: Timeline, deleted: Deleted, versions: Versions };
   const pages = new Map(Object.entries({ view: View, edit: Edit, ...historyPages }));
   const page = pages.get(tab) ?? Files;
-  return html`<${page} key="${folder.name}/${path}" folder=${folder} path=${path} query=${query} />`;
+  return html`<${page} key=${opened} folder=${folder} path=${path} query=${query} />`;
 }
 
 /** @param {{folder: Api.SessionFolder}} props */

@@ -16,6 +16,7 @@ import { html, useEffect, useRef, useState } from "../lib/view.js";
 
 /** @import { Selection } from "../components/entries.js" */
 /** @import { Bookmark } from "../components/photogrid.js" */
+/** @import { Item } from "../lib/path.js" */
 /** @import { Place } from "../lib/photolibrary.js" */
 /** @import { Session } from "../lib/session.js" */
 
@@ -140,7 +141,7 @@ function Gallery({ folders, children }) {
       class="spinner"
     />${unread ? `Reading ${count(unread, "file")}…` : "Looking for photos…"}`;
   const status = library && error ? "Not up to date" : reading && progress;
-  return html`<div class="gallery ${selection.paths.length > 0 ? "selecting" : ""}">
+  return html`<div class="gallery ${selection.keys.length > 0 ? "selecting" : ""}">
       <${PageHeader} title="Photos" badge=${html`<small class="inline" role="status">${status}</small>`}>${children}<//>
       ${content()}
     </div>
@@ -184,30 +185,30 @@ function LibraryViewer({ library, index, onClose }) {
  * @param {Selection} selection
  */
 function byFolder(selection) {
-  /** @type {Map<string, Map<string, string>>} the key of each path of each folder */
+  /** @type {Map<string, Map<Item, string>>} the key of each item of each folder */
   const folders = new Map();
-  for (const key of selection.paths) {
-    const { folder, path } = parseKey(key);
+  for (const key of selection.keys) {
+    const { folder, id, path } = parseKey(key);
     const keys = folders.get(folder) ?? new Map();
-    keys.set(path, key);
+    keys.set({ id, path }, key);
     folders.set(folder, keys);
   }
   return [...folders].map(([folder, keys]) => ({
     folder,
-    paths: [...keys.keys()],
-    onlyFiles: true,
-    onGone: (/** @type {string[]} */ gone) => selection.deselect(gone.map((path) => keys.get(path) ?? "")),
+    items: [...keys.keys()],
+    onDone: (/** @type {Item[]} */ done) => selection.deselect(done.map((item) => keys.get(item) ?? "")),
   }));
 }
 
 /**
  * save downloads a zip file for each folder, or the photo itself where only one is selected.
- * @param {{folder: string, paths: string[]}[]} groups
+ * @param {{folder: string, items: Item[]}[]} groups
  */
 async function save(groups) {
-  if (groups.some(({ paths }) => paths.length > MAX_ZIPPED))
+  if (groups.some(({ items }) => items.length > MAX_ZIPPED))
     throw new Error(`one download can have ${number(MAX_ZIPPED)} photos at most. Select fewer`);
-  for (const { folder, paths } of groups) {
+  for (const { folder, items } of groups) {
+    const paths = items.map(({ path }) => path);
     const relative = paths.map((path) => target(folder, path).rel);
     if (paths.length === 1) await download(versionAt(folder, paths[0]));
     else await download({ ...versionAt(folder, ""), paths: relative }, "zip-link");
@@ -219,10 +220,7 @@ async function save(groups) {
 function Selected({ selection }) {
   const groups = byFolder(selection);
   const isChangeable = groups.some(({ folder }) => folderNamed(folder)?.write);
-  const actions = [
-    { label: "Download", icon: "download", action: () => save(groups) },
-    ...(isChangeable ? rearrangements(...groups) : []),
-  ];
+  const actions = [{ label: "Download", icon: "download", action: () => save(groups) }, ...rearrangements(...groups)];
   return html`<${SelectionBar} selection=${selection}>
     ${!isChangeable && html`<${Badge} label="Read only" />`}
     <${Commands} actions=${actions} />

@@ -110,7 +110,7 @@ function Result({ found }) {
     deleted ? `Deleted ${briefTime(deleted.saved ?? deleted.time)}` : found.mtime && briefTime(found.mtime),
     found.kind === "file" && bytes(found.size),
   ];
-  const bringBack = () => recover(folder, path);
+  const bringBack = () => recover(folder, { id: found.id, path });
   const canRecover = deleted && folderNamed(folder)?.write;
   const hasPicture = found.kind === "file" && !deleted && isMedia(path);
   const thumbnail = html`<${Thumbnail} key="${found.size} ${found.mtime}" version=${versionAt(folder, path)} />`;

@@ -1,7 +1,7 @@
 // Where the files from Android's share sheet go. Any site can open this page with files, so it always asks.
 import { Form } from "../components/actions.js";
 import { Card, Empty, Field, Loaded, PageHeader } from "../components/basic.js";
-import { DirectoryPicker } from "../components/organize.js";
+import { DirectoryPicker } from "../components/picker.js";
 import { nameOf, upload } from "../components/upload.js";
 import { encodePath } from "../lib/chosen.js";
 import { bytes, count } from "../lib/format.js";

@@ -11,7 +11,7 @@ import { RestoreSetAsideDialog } from "../components/setaside.js";
 import { call, download } from "../lib/api.js";
 import { authorOf, bytes, byWhom, dateTime, revisionTitle } from "../lib/format.js";
 import { useLoad, usePages } from "../lib/hooks.js";
-import { display, pathOf, target, versionAt } from "../lib/path.js";
+import { display, itemOf, pathOf, target, versionAt } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
 import { admin, canRestore, useChange } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
@@ -98,12 +98,11 @@ function Version({ access, version, previous, latest, mode, setMode }) {
   const folder = access.name;
   if (!version) return html`<${Empty} icon="file" title="This version is not in history" />`;
   const path = pathOf(version);
-  const currentPath = latest ? pathOf(latest) : path;
   /** @param {Api.LogVersion} v */
   const restore = (v) => () =>
     isSetAside(v)
       ? openDialog(RestoreSetAsideDialog, { folder, path: pathOf(v), rev: v.revision })
-      : openDialog(RollbackDialog, { folder, path: pathOf(v), currentPath, to: v.revision });
+      : openDialog(RollbackDialog, { folder, ...itemOf(v), to: v.revision });
   if (version.to) {
     const to = pathOf(version, "to");
     return html`<${Empty} icon="file" title="This file was renamed"
@@ -119,7 +118,6 @@ function Version({ access, version, previous, latest, mode, setMode }) {
 
   // Each mode is the pair of versions to show. Two documents or films do not fit side by side on a phone.
   const isLatest = version.revision === latest?.revision;
-  const hasOldName = path !== currentPath && !isSetAside(version);
   const canCompare = mayBeText(version) || iconOf(version) === "image";
   /** @type {Record<string, (Api.LogVersion | undefined)[]>} */
   const modes = {
@@ -146,7 +144,7 @@ function Version({ access, version, previous, latest, mode, setMode }) {
       <div class="inline">
         ${hasContent(version) && html`<${Button} icon="download" action=${() => download(versionAt(folder, path, version.revision))}>Download<//>`}
         ${hasContent(version) && !isSetAside(version) && access.links && html`<${Button} icon="link" action=${share}>Make a link<//>`}
-        ${!isLatest && canRestore(folder) && html`<${Button} class="primary" icon="rotate-ccw" action=${restore(version)}>Restore${hasOldName && " under old name"}<//>`}
+        ${!isLatest && canRestore(folder) && html`<${Button} class="primary" icon="rotate-ccw" action=${restore(version)}>Restore<//>`}
       </div>
     </header>
     <${Content} folder=${folder} before=${before} after=${after} />`;

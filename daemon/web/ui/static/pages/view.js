@@ -9,10 +9,11 @@ import { Preview } from "../components/preview.js";
 import { call } from "../lib/api.js";
 import { bytes } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
+import { isGone, locate } from "../lib/listing.js";
 import { baseName, decode, display, parentOf, pathOf, versionAt } from "../lib/path.js";
-import { folderURL } from "../lib/router.js";
+import { folderURL, followRename } from "../lib/router.js";
 import { useChange } from "../lib/session.js";
-import { html } from "../lib/view.js";
+import { html, useRef } from "../lib/view.js";
 
 /** @import { Place } from "../components/fileactions.js" */
 
@@ -27,11 +28,32 @@ async function loadEntry({ folder, path, rev }, signal) {
   return entry;
 }
 
+/**
+ * followEntry is loadEntry for a current file that the page has shown, wherever that is now. If it is gone, the page
+ * shows what has taken its place.
+ * @param {Place} place @param {string} id @param {AbortSignal} signal
+ */
+async function followEntry(place, id, signal) {
+  try {
+    const { path, file } = await locate(place.folder.name, { id, path: place.path }, signal);
+    if (!signal.aborted && decode(path) !== decode(place.path)) followRename(path);
+    return file;
+  } catch (error) {
+    if (!isGone(/** @type {Failure} */ (error))) throw error;
+    return loadEntry(place, signal);
+  }
+}
+
 /** @param {import("./folder.js").PageProps} props */
 export function View({ folder, path, query }) {
   const rev = query.rev ? Number(query.rev) : undefined;
   const place = { folder, path, rev };
-  const file = useLoad((signal) => loadEntry(place, signal), [rev], useChange());
+  const shown = useRef(/** @type {string | undefined} */ (undefined));
+  /** @param {AbortSignal} signal */
+  const load = (signal) =>
+    shown.current && !rev ? followEntry(place, shown.current, signal) : loadEntry(place, signal);
+  const file = useLoad(load, [rev], useChange());
+  if (file.data) shown.current = file.data.id;
   const mayBeInHistory = file.error && folder.history;
   return html`<div><${Breadcrumbs} folder=${folder.name} path=${path} query=${query} /></div>
     ${rev && html`<${Notice}>This version is from history. The file may have changed since.<//>`}
@@ -44,7 +66,7 @@ function File({ place, entry }) {
   const { folder, path } = place;
   const name = display(baseName(path));
   const leave = () => location.replace(folderURL(folder.name, "files", parentOf(path)));
-  const actions = actionsOn(place, entry, leave).filter((item) => item !== false);
+  const actions = actionsOn(place, entry, (_, hasLeft) => hasLeft && leave()).filter((item) => item !== false);
   const buttons = actions
     .filter(({ label }) => prominent.includes(label))
     .map(({ label, icon, action }) => html`<${Button} key=${label} icon=${icon} action=${action}>${label}<//>`);
