@@ -191,7 +191,7 @@ func cursorAtHead(folder *meta.FolderView) (cursor, error) {
 // in place.
 //
 // It reads only the history of the files that the commit changes. The caller must check t.Err.
-func (c *cursor) advance(t *history.Tree, commit meta.Commit, authorOf func(id.Revision) id.Node) burst {
+func (c *cursor) advance(t *history.Tree, commit meta.Commit, authorOf func(id.Revision) id.Node, moves *moveJudge) burst {
 	// Use the time of the save, not of the commit. A week of offline edits may be committed at once, and must not look
 	// like one burst.
 	now := commit.SavedAt()
@@ -222,11 +222,14 @@ func (c *cursor) advance(t *history.Tree, commit meta.Commit, authorOf func(id.R
 			c.Files++
 		case deleted:
 			c.Files--
+			if moves.hasMoved(p.ID, commit.Revision) {
+				continue
+			}
 			b.ByMount = b.ByMount || commit.Message == api.ThroughMount
 		case rewritten:
 		}
 		if isEdit {
-			x.trace(t, b.Base, isAuthor)
+			x.trace(t, b.Base, isAuthor, moves)
 			changes = append(changes, x)
 			harms = harms || step.isHarm()
 		}
@@ -253,12 +256,15 @@ func (c *cursor) advance(t *history.Tree, commit meta.Commit, authorOf func(id.R
 
 // trace walks back through the file's versions after base, the revision before the burst, to find out what the burst's
 // author has already done to the file. It records the answer in c.counted and c.own.
-func (c *change) trace(t *history.Tree, base id.Revision, isAuthor func(id.Revision) bool) {
+func (c *change) trace(t *history.Tree, base id.Revision, isAuthor func(id.Revision) bool, moves *moveJudge) {
 	if c.previous.revision <= base {
 		return
 	}
 	needsCreator := c.previous.isFile != c.current.isFile && !versionOf(t.At(c.id, base)).isFile
 	for x := c.previous; x.revision > base; x = versionOf(t.At(c.id, x.revision-1)) {
+		if !x.isFile && moves.hasMoved(c.id, x.revision) {
+			continue // No span has counted it.
+		}
 		byAuthor := isAuthor(x.revision)
 		if byAuthor && c.counted.revision == 0 {
 			c.counted = x

@@ -62,6 +62,7 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 	c = c.clone()
 	tree := folder.Entries()
 	authorOf := authors(folder, tree)
+	moves := &moveJudge{view: v, folder: f, tree: tree, isPrivate: s.isPrivate, destinations: map[id.Folder]*history.Tree{}}
 	sawRestore := false
 	for c.Revision < head.Revision {
 		if err := ctx.Err(); err != nil {
@@ -74,7 +75,7 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 		if !found {
 			return fmt.Errorf("revision %d is missing", c.Revision+1)
 		}
-		b := c.advance(tree, commit, authorOf)
+		b := c.advance(tree, commit, authorOf, moves)
 		if err := tree.Err(); err != nil {
 			return err
 		}

@@ -31,7 +31,7 @@ type step struct {
 	saved time.Time
 	// deleted has the records that the commit wrote for the entries that it deleted.
 	deleted []history.Record
-	// deliberate is true if the deletions were approved, or were made through a mount or a browser.
+	// deliberate is true if the deletions were approved, are part of a move, or were made through a mount or a browser.
 	deliberate bool
 }
 
@@ -61,7 +61,7 @@ func ownSteps(ws *workspace.Workspace, view *meta.View, first, last time.Time, f
 		if c.Saved.After(last) && !ws.Guest {
 			return nil
 		}
-		s := step{saved: c.Saved, deleted: deletedBy(tree, c.Revision), deliberate: c.Message != ""}
+		s := step{saved: c.Saved, deleted: deletedBy(tree, c.Revision), deliberate: c.Message != "" || !c.Move.IsZero()}
 		if !fn(s) {
 			return errDone
 		}
