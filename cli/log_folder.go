@@ -89,10 +89,21 @@ func revisionHeading(c api.LogCommit) string {
 	case "undo":
 		label = "undo of revision " + api.FormatRevision(c.Target)
 	}
+	if c.Move != nil {
+		label = describeMove(*c.Move)
+	}
 	if label == "" {
 		return heading
 	}
 	return heading + " (" + label + ")"
+}
+
+// describeMove says between which folders a revision has moved files.
+func describeMove(m api.FolderMove) string {
+	if m.Back {
+		return fmt.Sprintf("moved back from %s to %s", m.From, m.To)
+	}
+	return fmt.Sprintf("moved from %s to %s", m.From, m.To)
 }
 
 // describeChange names the path of a change, and adds what its verb does not say.

@@ -93,6 +93,9 @@ func printCommit(a *app, c *api.ShowCommit) error {
 	case "undo":
 		why = fmt.Sprintf("undo of revision %d", c.Target)
 	}
+	if c.Move != nil {
+		why = describeMove(*c.Move)
+	}
 	fmt.Fprintf(a.out.Stdout, "revision  %s\ntime      %s\nby        %s (%s)\n", name, withSaved(output.Time(c.Time), c.Save), cmp.Or(c.NodeTitle, c.Node), why)
 	if c.Carrier != "" {
 		fmt.Fprintf(a.out.Stdout, "carrier   %s\n", describeCarrier(c.Save))

@@ -34,6 +34,8 @@ command that removes all of it.
 With @REV, take back what that revision did to PATH and keep the later
 revisions. A file that has changed since is named and left alone.
 
+A move between two folders is always taken back as a whole, in both of them.
+
 Your edits are saved in history first. The undo is a new revision, so running
 the command again reverses it. To go back further, find a revision with
 "lockstep log" and use "lockstep rollback".
@@ -183,7 +185,7 @@ func confirmUndo(
 		return r, nil, nil
 	}
 	writeChanges(a.prompt.Stderr, preview.List, maxListedChanges)
-	if preview.Counts["delete"] > 0 {
+	if preview.Counts["delete"] > 0 && preview.Move == nil {
 		const note = "there is no earlier version of what this change created, so undoing it deletes that; " +
 			"it stays in history"
 		a.out.Paragraph(note)
@@ -195,8 +197,11 @@ func confirmUndo(
 	return r, preview.List, a.prompt.Confirm(ctx, question, errors.New("undo: nothing was changed"))
 }
 
-// revisions names the revision, or the range of them, that the undo takes back.
+// revisions names the revision, the range of them or the move that the undo takes back.
 func (r undoReport) revisions() string {
+	if r.Move != nil {
+		return fmt.Sprintf("the move from %s to %s", r.Move.To, r.Move.From)
+	}
 	if r.FirstUndone == 0 {
 		return "revision " + api.FormatRevision(r.Undone)
 	}
@@ -265,6 +270,7 @@ var (
 		api.SkipPurged:    "its earlier content was purged",
 		api.SkipPruned:    "its earlier version was pruned",
 		api.SkipUntracked: "that revision only started or stopped syncing it",
+		api.SkipOnlyCopy:  "it cannot come back in the other folder",
 		api.SkipOwnerOnly: "it, or something in it such as a symlink, can be changed only on the owner's computers",
 	}
 )
@@ -280,6 +286,9 @@ func writeChanges(w io.Writer, list []api.RollbackChange, limit int) {
 		text := output.Printable(c.Path)
 		if c.Kind == "directory" {
 			text += "/"
+		}
+		if c.Folder != "" {
+			text = c.Folder + ":" + text
 		}
 		if c.From != "" {
 			text = output.Printable(c.From) + " -> " + text

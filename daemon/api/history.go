@@ -279,6 +279,8 @@ type LogCommit struct {
 	Previous uint64 `json:"previous,omitempty"`
 	// Target is the revision that a rollback restored, or that an undo took back.
 	Target uint64 `json:"target,omitempty"`
+	// Move is set if the commit is part of a move between folders, and the client may read both.
+	Move *FolderMove `json:"move,omitempty"`
 	// PrunedBefore counts the pruned revisions that immediately precede this one.
 	PrunedBefore uint64 `json:"pruned_before,omitempty"`
 	// Tally is the size of the commit, whose Changes counts a moved directory as one and includes other directories.
@@ -287,6 +289,17 @@ type LogCommit struct {
 	// Sample has the commit's first changes if LogRequest.Sample is set. It omits paths that only
 	// moved with their directory, and may end early after the rename of a large directory.
 	Sample []PathChange `json:"sample,omitempty"`
+}
+
+// FolderMove describes a move between two folders, or its undo. Undoing any of its revisions takes back all of it.
+type FolderMove struct {
+	// ID is the same for all revisions of a move and of its undo, in both folders.
+	ID string `json:"id"`
+	// The files leave the folder From for the folder To.
+	From string `json:"from"`
+	To   string `json:"to"`
+	// Back is true for the undo of a move.
+	Back bool `json:"back,omitempty"`
 }
 
 // LogVersion is one version of a path.
@@ -309,6 +322,8 @@ type LogVersion struct {
 	Content string     `json:"content"` // BLAKE3-256 in hex; empty unless Kind is "file"
 	From    string     `json:"from,omitempty"`
 	FromB64 string     `json:"from_b64,omitempty"`
+	// Move is as in LogCommit.
+	Move *FolderMove `json:"move,omitempty"`
 	// Edited marks a rename that also changed the content.
 	Edited bool `json:"edited,omitempty"`
 	// Purged is true if the content has been erased from history.
@@ -360,6 +375,8 @@ type RollbackRequest struct {
 
 // RollbackChange is one path that a rollback changes.
 type RollbackChange struct {
+	// Folder is set only by the undo of a move between folders.
+	Folder  string `json:"folder,omitempty"`
 	Path    string `json:"path"`
 	PathB64 string `json:"path_b64,omitempty"`
 	// Action is "create", "modify", "attributes", "rename" or "delete". An undo also has "skip".

@@ -38,6 +38,9 @@ type UndoResult struct {
 	FirstUndone uint64 `json:"first_undone,omitempty"`
 	// Arrival is set if Path is a new directory of which Undone added only the last part.
 	Arrival *DirectoryArrival `json:"arrival,omitempty"`
+	// Move is set if Undone is part of a move between folders, or of its undo. All of that is then taken back, whatever
+	// Path is, and Move says where the files go. Folder is that of Revision, and Tally counts each file once.
+	Move *FolderMove `json:"move,omitempty"`
 	// Previous is the former head. Revision is the new revision, or 0 if nothing was changed.
 	Previous uint64 `json:"previous"`
 	Revision uint64 `json:"revision"`
@@ -82,5 +85,6 @@ const (
 	SkipPurged    SkipReason = "purged"     // its earlier content was purged
 	SkipPruned    SkipReason = "pruned"     // its earlier version was pruned
 	SkipUntracked SkipReason = "untracked"  // the revision only started or stopped syncing it
+	SkipOnlyCopy  SkipReason = "only_copy"  // it was moved here, and its original cannot come back
 	SkipOwnerOnly SkipReason = "owner_only" // a guest or device cannot change it, or something in it
 )

@@ -245,7 +245,7 @@ func commitInParts(
 	prepare func(context.Context, []entry.Change) (release func(), err error),
 ) (number uint64, _ error) {
 	for len(changes) > 0 {
-		b := Batch{Changes: changes[:fitting(changes)], Move: last.Move}
+		b := Batch{Changes: changes[:command.Fitting(changes)], Move: last.Move}
 		changes = changes[len(b.Changes):]
 		if len(changes) == 0 {
 			b.Key = last.Key
@@ -263,18 +263,6 @@ func commitInParts(
 		number = cmp.Or(made, number)
 	}
 	return number, nil
-}
-
-// fitting returns how many of the first changes fit into one commit.
-func fitting(changes []entry.Change) int {
-	size := 0
-	for i, c := range changes {
-		size += command.ChangeSize(c)
-		if i == command.MaxChanges || size > command.MaxChangeBytes {
-			return i
-		}
-	}
-	return len(changes)
 }
 
 // changeMaker makes the changes of one request. Their IDs derive from its key.

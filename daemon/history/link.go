@@ -66,5 +66,6 @@ func (s *Service) OpenRevision(f meta.Folder, r api.Rev) (v *meta.View, c meta.C
 func (s *Service) ForShares() *Library {
 	committed := *s.current
 	committed.views = committed.views.ForShares()
+	committed.isForShares = true
 	return newLibrary(&committed, nil, nil, nil)
 }

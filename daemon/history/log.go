@@ -117,6 +117,9 @@ func (l *logQuery) emit(c meta.Commit, e func() (api.LogEntry, error)) error {
 	if err != nil {
 		return err
 	}
+	if x.Version != nil {
+		x.Version.Move = l.s.moveOf(l.v, c)
+	}
 	if err := l.send(x); err != nil {
 		return err
 	}
@@ -259,7 +262,7 @@ func (s *reader) logCommit(v *meta.View, c meta.Commit) *api.LogCommit {
 	folder := v.In(c.Folder)
 	out := &api.LogCommit{
 		Revision: revisions.PublicNumber(folder, c.Revision), Time: c.Time, Node: s.source.nodeName(c.Node),
-		Origin:  c.Origin.String(),
+		Origin: c.Origin.String(), Move: s.moveOf(v, c),
 		Message: c.Message, Changes: c.Changes, Hash: c.Hash.String(), Target: uint64(c.Target), Save: s.saveOf(v, c),
 	}
 	if out.Queued != "" {

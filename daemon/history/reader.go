@@ -37,6 +37,9 @@ type reader struct {
 	hasCheckpoints func() bool
 	// guest is nil unless the history is that of an accepted share.
 	guest *guestgate.Policy
+	// isForShares is true if the client holds shares. It then learns of no other folders than those in readable.
+	isForShares bool
+	readable    []id.Folder
 }
 
 // source supplies what a reader needs to know besides the history itself.

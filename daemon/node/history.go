@@ -44,7 +44,7 @@ func newHistoryLayer(
 	l.rewind = rewind.New(rewind.Options{
 		Views: l.history.Views(), Resolve: folders.registry.Resolve, NodeName: network.members.NameInHistory,
 		Authors: l.authors, Quorum: quorum, Checker: storage.scrubber, HasCheckpoints: l.history.HasCheckpoints,
-		Guest: env.role.policy, Online: network.peers.Presence.Online,
+		Guest: env.role.policy, Online: network.peers.Presence.Online, IsPrivate: folders.registry.IsPrivate,
 	})
 	l.conflicts = conflicts.New(conflicts.Options{
 		Home: env.home, Views: l.history.Views(), Chunks: stores.chunks, Members: network.members,

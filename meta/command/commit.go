@@ -25,6 +25,18 @@ const MaxChangeBytes = MaxCommand - 2*MaxMessage
 // ChangeSize returns the encoded size of c in bytes.
 func ChangeSize(c entry.Change) int { return len(history.AppendChange(make([]byte, 0, 512), &c)) }
 
+// Fitting returns how many of the first changes fit into one commit.
+func Fitting(changes []entry.Change) int {
+	size := 0
+	for i, c := range changes {
+		size += ChangeSize(c)
+		if i == MaxChanges || size > MaxChangeBytes {
+			return i
+		}
+	}
+	return len(changes)
+}
+
 // Origin records why a commit was made. The values are part of the stored format.
 type Origin uint8
 

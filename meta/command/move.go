@@ -1,6 +1,7 @@
 package command
 
 import (
+	"encoding/hex"
 	"fmt"
 	"slices"
 
@@ -11,6 +12,15 @@ import (
 
 // MoveID identifies one move between two folders.
 type MoveID [16]byte
+
+// String returns the ID in hex.
+func (m MoveID) String() string { return hex.EncodeToString(m[:]) }
+
+// Again returns the ID under which the move is made again if its undo is taken back.
+func (m MoveID) Again() MoveID {
+	sum := id.Sum(slices.Concat([]byte("lockstep repeated move v1\x00"), m[:]))
+	return MoveID(sum[:len(m)])
+}
 
 // MoveStep is the part that a commit has in a move. The values are part of the stored format.
 type MoveStep uint8
@@ -26,6 +36,15 @@ const (
 	// MoveWithdraw deletes them from the destination, and hides them from its shares.
 	MoveWithdraw MoveStep = 4
 )
+
+// IsUndo reports whether the step takes a move back.
+func (s MoveStep) IsUndo() bool { return s == MoveReturn || s == MoveWithdraw }
+
+// IsInDestination reports whether the step changes the folder to which the entries were first moved.
+func (s MoveStep) IsInDestination() bool { return s == MoveArrive || s == MoveWithdraw }
+
+// Adds reports whether the step brings the entries into its folder.
+func (s MoveStep) Adds() bool { return s == MoveArrive || s == MoveReturn }
 
 // Move links a commit to a move between folders. It is zero for any other commit.
 type Move struct {

@@ -72,8 +72,11 @@ func (a Source) HasAppended(f id.Folder) (bool, error) { return a.proposer.HasAp
 
 // Append durably queues a save as the drive does, which needs neither a quorum nor an engine.
 func (a Source) Append(f id.Folder, key command.Key, changes []entry.Change) error {
-	return a.proposer.AppendDurably(f, key, changes)
+	return a.AppendCommit(command.CommitCmd{Folder: f, Key: key, Changes: changes})
 }
+
+// AppendCommit is like Append; see propose.Proposer.AppendCommit.
+func (a Source) AppendCommit(save command.CommitCmd) error { return a.proposer.AppendDurably(save) }
 
 // Key returns the key for a request to this machine. It may be zero; see propose.Proposer.Key.
 func (a Source) Key(text string) command.Key { return a.proposer.Key(text) }

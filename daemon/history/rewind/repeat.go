@@ -187,10 +187,21 @@ type outcome struct {
 	previous, revision, target uint64
 	changes                    []api.RollbackChange
 	tally                      api.Tally
+	isPartOfMove               bool
 }
 
-// firstOutcome reports whether history or the queue has a commit with the key of s, and describes it.
-func (s *Service) firstOutcome(t api.Target) (first outcome, isRepeat bool, _ error) {
+// firstOutcome is like keyedOutcome, but leaves the repeat of the undo of a move to moveUndo. The key in one folder
+// does not show that the other is finished.
+func (s *Service) firstOutcome(t api.Target) (first outcome, isRepeat bool, err error) {
+	first, isRepeat, err = s.keyedOutcome(t)
+	return first, isRepeat && !first.isPartOfMove, err
+}
+
+// keyedOutcome reports whether history or the queue has a commit with the key of s, and describes it.
+func (s *Service) keyedOutcome(t api.Target) (first outcome, isRepeat bool, _ error) {
+	if s.key.IsZero() {
+		return first, false, nil
+	}
 	f, v, err := s.currentView(t)
 	if err != nil {
 		return first, false, err
@@ -209,7 +220,7 @@ func (s *Service) firstOutcome(t api.Target) (first outcome, isRepeat bool, _ er
 		return first, true, reason.Because(reason.AlreadyDone(), reason.AlreadyDone())
 	}
 	first = outcome{
-		folder: f.Name, target: uint64(commit.Target),
+		folder: f.Name, target: uint64(commit.Target), isPartOfMove: !commit.Move.IsZero(),
 		previous: revisions.PublicNumber(folder, commit.Revision-1), revision: revisions.PublicNumber(folder, commit.Revision),
 	}
 	return first, true, first.count(folder, commit.Revision)

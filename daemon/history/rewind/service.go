@@ -30,6 +30,8 @@ type Options struct {
 	Resolve func(api.Target) (meta.Folder, *folder.Engine, id.Path, error)
 	// NodeName returns the name of a revision's author.
 	NodeName func(id.Node) string
+	// IsPrivate is as in manager.Registry.
+	IsPrivate func(meta.Folder) bool
 	// Online reports whether a member can be reached.
 	Online  func(id.Node) bool
 	Authors author.Source
@@ -46,6 +48,7 @@ type Service struct {
 	views          *revisions.Views
 	resolver       revisions.Resolver
 	resolveTarget  func(api.Target) (meta.Folder, *folder.Engine, id.Path, error)
+	isPrivate      func(meta.Folder) bool
 	online         func(id.Node) bool
 	authors        author.Source
 	quorum         author.Quorum
@@ -66,6 +69,7 @@ func New(o Options) *Service {
 		views:          o.Views,
 		resolver:       revisions.Resolver{NodeName: o.NodeName},
 		resolveTarget:  o.Resolve,
+		isPrivate:      o.IsPrivate,
 		online:         o.Online,
 		authors:        o.Authors,
 		quorum:         o.Quorum,

@@ -31,7 +31,7 @@ func newFixture(t testing.TB) *fixture {
 	service := New(Options{
 		Views: reading.Views(), Resolve: h.Folders.Resolve, NodeName: h.Members.NameInHistory,
 		Authors: author.NewSource(proposer, nil, localQuorum{}), Quorum: localQuorum{}, Checker: allRestorable{},
-		HasCheckpoints: reading.HasCheckpoints,
+		HasCheckpoints: reading.HasCheckpoints, IsPrivate: h.Folders.IsPrivate,
 	})
 	return &fixture{Fixture: h, Service: service, reading: reading}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/history/author"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -16,15 +17,19 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-// CommitFunc commits changes as one save of a share, with a key that may be zero. It returns the new revision, or 0
-// if they had no effect.
-type CommitFunc func(context.Context, command.Key, []entry.Change) (id.Revision, error)
+// CommitFunc commits changes as one save of a share, with a key and a move that may be zero. It returns the new
+// revision, or 0 if they had no effect.
+type CommitFunc func(context.Context, command.Key, command.Move, []entry.Change) (id.Revision, error)
 
 // delegate is the device or login for which a Service acts.
 type delegate struct {
 	share  meta.Share
 	paths  meta.GuestPaths
 	commit CommitFunc
+	// others acts in the other folders that the same holder may change.
+	others map[id.Folder]*Service
+	// machineViews also shows what is withdrawn.
+	machineViews *revisions.Views
 }
 
 // OnBehalfOf returns a Service whose Undo, Undelete and Rollback are saves of a share. They read only
@@ -48,9 +53,15 @@ func (s *Service) OnBehalfOf(share meta.Share, paths meta.GuestPaths, commit Com
 		views: s.views.ForShares(), resolver: s.resolver, resolveTarget: resolve, quorum: s.quorum, checker: s.checker,
 		authors:        s.authors,
 		hasCheckpoints: func() bool { return false },
-		delegate:       &delegate{share: share, paths: paths, commit: commit},
+		delegate: &delegate{
+			share: share, paths: paths, commit: commit, others: map[id.Folder]*Service{}, machineViews: s.views,
+		},
 	}
 }
+
+// AlsoThrough lets the undo of a move between folders reach that of other. Both Services must be from OnBehalfOf, for
+// the same holder, and not yet in use.
+func (s *Service) AlsoThrough(other *Service) { s.delegate.others[other.delegate.share.Folder] = other }
 
 // authorOf returns this machine as the author of f, or nil if the Service acts for a share.
 func (s *Service) authorOf(f meta.Folder, e *folder.Engine) (author.Author, error) {
@@ -65,7 +76,9 @@ func errTooManyForShare() error {
 }
 
 // save commits changes that were planned on head.
-func (d *delegate) save(ctx context.Context, key command.Key, head *history.Tree, changes []entry.Change) (uint64, error) {
+func (d *delegate) save(
+	ctx context.Context, key command.Key, move command.Move, head *history.Tree, changes []entry.Change,
+) (uint64, error) {
 	replaceUnrevivable(head, changes)
 	if err := head.Err(); err != nil {
 		return 0, err
@@ -76,7 +89,7 @@ func (d *delegate) save(ctx context.Context, key command.Key, head *history.Tree
 	if !fitsOneCommit(changes) {
 		return 0, errTooManyForShare()
 	}
-	revision, err := d.commit(ctx, key, changes)
+	revision, err := d.commit(ctx, key, move, changes)
 	return uint64(revision), err
 }
 
@@ -114,7 +127,7 @@ func (d *delegate) saveEdits(
 	if err != nil {
 		return 0, err
 	}
-	return d.save(ctx, key, t.tree, t.changes)
+	return d.save(ctx, key, command.Move{}, t.tree, t.changes)
 }
 
 // editTranslator turns edits of paths into changes of entries.

@@ -68,16 +68,15 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	selector.oneCommit = s.delegate != nil
 	// A login has no log, so it names a change that it has just made in a browser.
 	selector.exact = s.delegate != nil && s.delegate.share.Kind == command.ShareLogin
-	changes, err := s.selectUndo(selector, e, p, r)
-	if err != nil {
-		return res, nil, err
-	}
-	undone, _, err := folder.Commit(changes[0].after.Revision)
+	undone, changes, move, err := s.selectUndoOrMove(selector, e, p, r)
 	if err != nil {
 		return res, nil, err
 	}
 	res.Undone = revisions.PublicNumber(folder, undone.Revision)
 	res.Node = s.resolver.NodeName(undone.Node)
+	if move != nil {
+		return move.run(ctx, r, offline, res)
+	}
 	if first := changes[len(changes)-1].revision; first != undone.Revision {
 		res.FirstUndone = revisions.PublicNumber(folder, first)
 	}
@@ -143,7 +142,7 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 		return res, nil, err
 	}
 	if s.delegate != nil {
-		res.Revision, err = s.delegate.save(ctx, s.key, plan.tree, cmd.Changes)
+		res.Revision, err = s.delegate.save(ctx, s.key, command.Move{}, plan.tree, cmd.Changes)
 		res.OnDisk = true // A share sees history itself.
 	} else {
 		err = s.commitUndo(ctx, by, cmd, &res)
@@ -164,6 +163,32 @@ func (s *Service) prepareUndo(
 		return false, author.NamePausedFolder(err, f.Name)
 	}
 	return offline, nil
+}
+
+// selectUndoOrMove returns the revision that r asks to take back. It also returns the move that this is part of, if the
+// caller may take all of that back, and otherwise the changes.
+func (s *Service) selectUndoOrMove(
+	u undoSelector, e *folder.Engine, p id.Path, r api.UndoRequest,
+) (undone meta.Commit, changes []pastChange, move *moveUndo, err error) {
+	if p == "" && r.Rev != nil { // A share sees no changes in a revision that is withdrawn.
+		if undone, err = s.resolver.Lookup(u.view, u.folder, *r.Rev); err != nil {
+			return undone, nil, nil, err
+		}
+		if move, err = s.wholeMove(u, e, undone); err != nil {
+			return undone, nil, nil, err
+		}
+		if move != nil {
+			return undone, nil, move, checkSeen(u.view, u.folder, p, r.IfUnchangedSince, u.head)
+		}
+	}
+	if changes, err = s.selectUndo(u, e, p, r); err != nil {
+		return undone, nil, nil, err
+	}
+	if undone, _, err = u.folderView.Commit(changes[0].after.Revision); err != nil {
+		return undone, nil, nil, err
+	}
+	move, err = s.wholeMove(u, e, undone)
+	return undone, changes, move, err
 }
 
 // selectUndo returns the changes that r asks to take back. e may be nil.
@@ -257,13 +282,7 @@ func (s *Service) checkUndoContent(ctx context.Context, u undoSelector, plan *un
 	return nil
 }
 
-func fitsOneCommit(changes []entry.Change) bool {
-	size := 0
-	for _, c := range changes {
-		size += command.ChangeSize(c)
-	}
-	return len(changes) <= command.MaxChanges && size <= command.MaxChangeBytes
-}
+func fitsOneCommit(changes []entry.Change) bool { return command.Fitting(changes) == len(changes) }
 
 func (s *Service) undoLocally(
 	ctx context.Context, v *meta.View, e *folder.Engine, f meta.Folder, plan *undoPlan, res *api.UndoResult,

@@ -26,6 +26,8 @@ type pastChange struct {
 	oldPath, newPath id.Path
 	// keptAt is where history has the content of before at base, if that was set aside.
 	keptAt id.Path
+	// stays, if set, is why the change must not be taken back.
+	stays api.SkipReason
 }
 
 func (c pastChange) deletes() bool { return c.before.IsLive() && c.after.State == entry.Deleted }
@@ -52,6 +54,8 @@ func (c pastChange) invert(now entry.Entry) (entry.Entry, api.SkipReason) {
 	before := liveValue(c.before.Version)
 	after := liveValue(c.after.Version)
 	switch {
+	case c.stays != "":
+		return now, c.stays
 	case c.before.State == entry.Forgotten, c.after.State == entry.Forgotten:
 		// Forgetting changes what is tracked, not the files.
 		return now, api.SkipUntracked
@@ -110,11 +114,13 @@ type undoPlan struct {
 	tree    *history.Tree
 	steps   map[entry.ID]*undoStep
 	skipped []api.RollbackChange
+	// left has the entries of skipped.
+	left map[entry.ID]bool
 }
 
 // planUndo plans to take back changes, of which there is at most one per entry.
 func planUndo(tree *history.Tree, changes []pastChange) *undoPlan {
-	plan := &undoPlan{tree: tree, steps: map[entry.ID]*undoStep{}}
+	plan := &undoPlan{tree: tree, steps: map[entry.ID]*undoStep{}, left: map[entry.ID]bool{}}
 	var steps []*undoStep
 	for _, c := range changes {
 		step := &undoStep{id: c.after.ID, now: liveValue(tree.Head(c.after.ID)), source: c}
@@ -145,6 +151,7 @@ func byPath(a, b api.RollbackChange) int { return cmp.Compare(a.Path, b.Path) }
 
 func (p *undoPlan) skip(s *undoStep, why api.SkipReason) {
 	delete(p.steps, s.id)
+	p.left[s.id] = true
 	// The entry for something that was set aside may be new to the tree.
 	kind := cmp.Or(p.tree.Head(s.id).Kind, s.source.before.Kind)
 	path := cmp.Or(p.tree.Path(s.id), s.source.oldPath)

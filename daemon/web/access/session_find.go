@@ -20,7 +20,11 @@ func (o findOperations) find(ctx context.Context, r api.FindRequest) (api.FindRe
 
 func (o findOperations) recent(ctx context.Context, r api.RecentRequest) (api.RecentResult, error) {
 	return acrossFolders(ctx, o.session, r.Folder, func(folders []string) (api.RecentResult, error) {
-		return o.session.shares.opts.History.Recent(ctx, api.RecentRequest{Folders: folders, Limit: r.Limit})
+		library, err := o.session.library()
+		if err != nil {
+			return api.RecentResult{}, err
+		}
+		return library.Recent(ctx, api.RecentRequest{Folders: folders, Limit: r.Limit})
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/history/rewind"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -37,6 +38,21 @@ func (s *Session) resolve(t api.Target) (*Access, api.Target, error) {
 	return a, api.Target{Folder: a.folder, Rel: t.Rel, Entry: t.Entry}, checkPath(id.Path(t.Rel))
 }
 
+// library returns the history that shows the moves between the session's folders.
+func (s *Session) library() (*history.Library, error) {
+	v := s.shares.opts.Machine.View()
+	defer v.Close()
+	grants, err := s.grants(v)
+	if err != nil {
+		return nil, err
+	}
+	var folders []id.Folder
+	for _, g := range grants {
+		folders = append(folders, g.share.Folder)
+	}
+	return s.shares.opts.History.ShowingMovesBetween(folders), nil
+}
+
 func (o historyOperations) list(ctx context.Context, r api.ListRequest) (api.ListPage, error) {
 	a, target, err := o.session.resolve(r.Target)
 	if err != nil {
@@ -62,7 +78,11 @@ func (o historyOperations) log(
 	if len(r.Match) > 0 {
 		return api.Freshness{}, ErrNotOffered
 	}
-	_, err = a.shares.opts.History.Log(ctx, api.LogRequest{
+	library, err := o.session.library()
+	if err != nil {
+		return api.Freshness{}, err
+	}
+	_, err = library.Log(ctx, api.LogRequest{
 		Target: target, Limit: limitTo(r.Limit, maxItems), Since: r.Since, Until: r.Until,
 		Before: r.Before, Through: r.Through, Sample: r.Sample, Steps: r.Steps,
 	}, guarded(a, emit))
@@ -75,7 +95,11 @@ func (o historyOperations) show(ctx context.Context, r api.ShowRequest, emit fun
 		return err
 	}
 	request := api.ShowRequest{Target: target, Rev: r.Rev, Limit: limitTo(r.Limit, maxItems)}
-	return a.shares.opts.History.Show(ctx, request, guarded(a, emit))
+	library, err := o.session.library()
+	if err != nil {
+		return err
+	}
+	return library.Show(ctx, request, guarded(a, emit))
 }
 
 func (o historyOperations) undo(
@@ -86,7 +110,16 @@ func (o historyOperations) undo(
 		return api.UndoResult{}, err
 	}
 	request := api.UndoRequest{Key: r.Key, Target: target, Rev: r.Rev, DryRun: r.DryRun, IfUnchangedSince: r.IfUnchangedSince}
+	all, err := o.session.accesses()
+	if err != nil {
+		return api.UndoResult{}, err
+	}
 	return rewindAs(ctx, a, func(s *rewind.Service) (api.UndoResult, error) {
+		for _, other := range all {
+			if other.share.Write && !other.share.UploadOnly && other.share.Root == entry.Root {
+				s.AlsoThrough(other.rewinder())
+			}
+		}
 		return s.Undo(ctx, request, guarded(a, emit))
 	})
 }
@@ -190,25 +223,32 @@ func rewindAs[Result any](ctx context.Context, a *Access, fn func(*rewind.Servic
 	if err := a.newGuard().check(); err != nil {
 		return none, err
 	}
-	paths := a.share.PathsAt(a.shares.opts.Receiver.Level())
-	result, err := fn(a.shares.opts.Rewind.OnBehalfOf(a.share, paths, a.restoreWithKey))
+	result, err := fn(a.rewinder())
 	return result, a.explainFull(err)
+}
+
+// rewinder returns a service that acts for a's share.
+func (a *Access) rewinder() *rewind.Service {
+	paths := a.share.PathsAt(a.shares.opts.Receiver.Level())
+	return a.shares.opts.Rewind.OnBehalfOf(a.share, paths, a.restoreWithKey)
 }
 
 // restore commits changes whose content, if they have any, comes from history.
 func (a *Access) restore(ctx context.Context, changes []entry.Change) (id.Revision, error) {
-	return a.restoreWithKey(ctx, command.Key{}, changes)
+	return a.restoreWithKey(ctx, command.Key{}, command.Move{}, changes)
 }
 
-// restoreWithKey is like restore for a request, whose key may be zero.
-func (a *Access) restoreWithKey(ctx context.Context, key command.Key, changes []entry.Change) (id.Revision, error) {
+// restoreWithKey is like restore for a request, whose key and move may be zero.
+func (a *Access) restoreWithKey(
+	ctx context.Context, key command.Key, move command.Move, changes []entry.Change,
+) (id.Revision, error) {
 	returning := make(map[chunks.File]bool)
 	for _, c := range changes {
 		if c.New.Size > 0 && !c.New.SameContent(c.Old) {
 			returning[workspace.FileOf(c.New.Content)] = true
 		}
 	}
-	return a.commitPlanned(ctx, key, command.Move{}, changes, func(save *transfer.StoredSave) (func(), error) {
+	return a.commitPlanned(ctx, key, move, changes, func(save *transfer.StoredSave) (func(), error) {
 		release, err := save.Keep(ctx, returning)
 		return release, keepFailure(err)
 	})

@@ -84,9 +84,9 @@ func (p *Proposer) AppendCommit(save command.CommitCmd) error {
 	return l.enqueueAppended(l.local.NewBatch(), [][]byte{body.Marshal()})
 }
 
-// AppendDurably is like AppendWithKey without a message, but returns when the save is durable.
-func (p *Proposer) AppendDurably(folder id.Folder, key command.Key, changes []entry.Change) error {
-	if err := p.AppendWithKey(folder, "", key, changes); err != nil {
+// AppendDurably is like AppendCommit, but returns when the save is durable.
+func (p *Proposer) AppendDurably(save command.CommitCmd) error {
+	if err := p.AppendCommit(save); err != nil {
 		return err
 	}
 	return p.opts.Local.Sync()
