@@ -134,21 +134,6 @@ func (w *Writer) Change(ctx context.Context, c api.DriveChange, data io.Reader) 
 	})
 }
 
-// MakeDirectories is Change for each of dir and its parents that does not exist.
-func (w *Writer) MakeDirectories(ctx context.Context, folder string, dir id.Path) error {
-	if dir == "" {
-		return nil
-	}
-	if err := w.MakeDirectories(ctx, folder, dir.Dir()); err != nil {
-		return err
-	}
-	_, err := w.Change(ctx, api.DriveChange{Folder: folder, Action: api.DriveMakeDirectory, Path: api.RawPath(dir)}, nil)
-	if failure, ok := errors.AsType[*reason.Error](err); ok && failure.Reason.Is(reason.DriveExists) {
-		return nil
-	}
-	return err
-}
-
 // ChangeWith is like Change for a share of f, and ignores c.Folder. It plans on committed state, and returns once the
 // change is in history. Concurrent changes meet under the conflict rules. The errors of to are returned as they are.
 func (w *Writer) ChangeWith(

@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -250,18 +251,16 @@ func TestUploadLinkAddsAndSeesNothing(t *testing.T) {
 	box := f.link("pub", api.ShareLinkRequest{UploadOnly: true})
 	f.owner(changeOf(api.DriveRename, "pub", "box"), "")
 	f.settle()
-	for _, name := range []string{"a", "file", "sub", "x.txt", "x.txt"} {
-		f.must(box.Add(f.ctx, access.Addition{Name: name, Size: -1}, strings.NewReader("new")))
+	for i, name := range []string{"a", "file", "sub", "x.txt", "x.txt"} {
+		file := access.Addition{Name: name, Size: -1, Key: fmt.Sprint(i)}
+		f.must(box.Add(f.ctx, file, strings.NewReader("new")))
+		f.must(box.Add(f.ctx, file, unread{t})) // A repeat adds no further numbered name.
 	}
 	for _, name := range []string{"", "..", "../x", "sub/x", `..\x`, ".lockstep", strings.Repeat("x", 300)} {
 		f.wantStatus("add "+name, box.Add(f.ctx, access.Addition{Name: name, Size: 1}, unread{t}), http.StatusBadRequest)
 	}
 	f.wantStatus("add an ignore file", box.Add(f.ctx, access.Addition{Name: ".lockstepignore", Size: 1}, unread{t}), http.StatusForbidden)
 	f.wantStatus("put", f.put(box, "x.txt", "x"), http.StatusForbidden)
-	hasAdded := func(content string) bool { return box.HasAdded(access.Addition{Name: "a"}, id.Sum([]byte(content))) }
-	if !hasAdded("new") || hasAdded("pub/a") {
-		t.Error("a link must recognize its upload under a numbered name, and not the owner's file")
-	}
 	f.wantPaths(box, "")
 	f.wantHidden(box, http.StatusNotFound, "a", "x.txt", "sub")
 	all := f.link("box", api.ShareLinkRequest{})

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/drive"
 	"github.com/lockstep-sync/lockstep/daemon/history/author"
 	"github.com/lockstep-sync/lockstep/daemon/node/shareadmin"
 	"github.com/lockstep-sync/lockstep/daemon/web/site"
@@ -28,7 +29,11 @@ func newShareAdmin(n *node, ownURL func() string) *shareadmin.Service {
 		if err != nil {
 			return err
 		}
-		return n.writer.MakeDirectories(ctx, folder.Name, path)
+		return drive.MakeDirectories(path, func(change api.DriveChange) error {
+			change.Folder = folder.Name
+			_, err := n.writer.Change(ctx, change, nil)
+			return err
+		})
 	}
 	sites := &site.Finder{
 		Self: n.self, Machine: n.machine, Quorum: n.quorum, Presence: n.peers.Presence, Requests: n.peers.Requests,

@@ -751,9 +751,26 @@ components:
         conflict:
           description: Whether the file was changed meanwhile, so that the text is in a conflict copy.
           type: boolean
+        id:
+          description: The entry that was saved, made or renamed.
+          type: string
+          x-omitempty: true
         name:
           description: The name of the file that has the text, for display.
           type: string
+          x-omitempty: true
+        path:
+          description: Where that entry is now.
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
           x-omitempty: true
         revision:
           description: What to give to undo. It is 0 if nothing has changed.
@@ -4236,6 +4253,10 @@ components:
     Occupant:
       additionalProperties: false
       properties:
+        id:
+          description: Of a directory, for the in of an upload.
+          type: string
+          x-omitempty: true
         kind:
           type: string
           x-omitempty: true
@@ -7816,6 +7837,10 @@ components:
       properties:
         folder:
           type: string
+        in:
+          description: The ID of the directory at which the paths start, wherever that is now.
+          type: string
+          x-omitempty: true
         paths:
           items:
             oneOf:
@@ -10669,13 +10694,28 @@ paths:
           required: true
           schema:
             type: string
-        - description: Relative to the folder. Its directory must exist.
+        - description: Relative to the folder, or to in. Its directory must exist.
           explode: false
           in: query
           name: path
           required: true
           schema:
-            description: Relative to the folder. Its directory must exist.
+            description: Relative to the folder, or to in. Its directory must exist.
+            type: string
+        - description: The ID of the directory at which path starts, wherever that is now.
+          explode: false
+          in: query
+          name: in
+          schema:
+            description: The ID of the directory at which path starts, wherever that is now.
+            type: string
+        - description: A random text. A request that repeats it has no further effect.
+          explode: false
+          in: query
+          name: key
+          schema:
+            description: A random text. A request that repeats it has no further effect.
+            maxLength: 64
             type: string
         - description: The version to replace, from upload-check. Without it, the path must be free.
           explode: false

@@ -37,6 +37,8 @@ type Addition struct {
 	// Size is -1 and ModTime is zero if they are unknown.
 	Size    int64
 	ModTime time.Time
+	// Key is as in api.DriveChange.
+	Key string
 }
 
 // Add stores a new file for an upload-only link. It never replaces one. If the name is in use, it
@@ -48,14 +50,22 @@ func (a *Access) Add(ctx context.Context, file Addition, data io.Reader) error {
 	if err := a.checkAddedLength(slices.Concat(file.Directories, []string{file.Name})); err != nil {
 		return err
 	}
+	var first *api.DriveEntry
+	err := a.look(func(s *sight) (err error) {
+		first, err = s.firstAnswer(file.Key)
+		return err
+	})
+	if err != nil || first != nil {
+		return err
+	}
 	if err := a.AddDirectories(ctx, file.Directories); err != nil {
 		return err
 	}
 	var free entry.Location
 	defer func() { a.memory.releaseName(free) }()
 	// With this Base, a file that takes the name meanwhile is kept, and the upload gets a conflict name.
-	change := api.DriveChange{Action: api.DriveSave, Base: &api.DriveEntry{}, Size: file.Size, ModTime: file.ModTime}
-	err := a.look(func(s *sight) error {
+	change := api.DriveChange{Action: api.DriveSave, Base: &api.DriveEntry{}, Size: file.Size, ModTime: file.ModTime, Key: file.Key}
+	err = a.look(func(s *sight) error {
 		if !s.share.Write {
 			return pathError(reason.DriveReadOnly, "")
 		}
@@ -101,30 +111,6 @@ func (a *Access) AddDirectories(ctx context.Context, names []string) error {
 		}
 	}
 	return nil
-}
-
-// HasAdded reports whether Add has stored a file with this hash, under its name or a variant of that.
-func (a *Access) HasAdded(file Addition, hash id.Digest) bool {
-	found := false
-	err := a.look(func(s *sight) error {
-		dir, _, exists := s.addedDirectory(file.Directories)
-		if !exists {
-			return nil
-		}
-		matches := func(x history.Record) bool { return x.Hash == hash && s.owns(x) }
-		found = matches(s.child(dir, file.Name))
-		stem, _ := splitExtension(file.Name)
-		prefix := stem + " ("
-		for child := range s.tree.ChildrenAfter(dir.ID, prefix) {
-			x := s.current(child)
-			if found || !strings.HasPrefix(x.Name, prefix) {
-				break
-			}
-			found = matches(x)
-		}
-		return nil
-	})
-	return err == nil && found
 }
 
 func (a *Access) checkAddedName(name string, kind entry.Kind) error {

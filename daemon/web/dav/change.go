@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/drive"
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
@@ -245,11 +246,7 @@ func (c *call) makeDirectories(dir id.Path) error {
 	if err != nil || existing != nil {
 		return err
 	}
-	_, err = c.create(api.DriveChange{Action: api.DriveMakeDirectory, Path: api.RawPath(dir)}, http.NoBody)
-	if hasCode(err, reason.DriveExists.Code()) { // Another upload has just made it.
-		return nil
-	}
-	return err
+	return drive.MakeDirectories(dir, c.change)
 }
 
 func (c *call) change(change api.DriveChange) error {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -44,7 +45,13 @@ func (l login) sender() sender {
 
 func (s sender) announce(status int, path string, size int) (upload string) {
 	s.t.Helper()
-	metadata := map[string]string{"folder": "docs", "path": path, "modified": fmt.Sprint(int64(sentModTime))}
+	return s.announceIn(status, "", path, size)
+}
+
+// announceIn is like announce for a path that starts at the directory with the ID in.
+func (s sender) announceIn(status int, in, path string, size int) (upload string) {
+	s.t.Helper()
+	metadata := map[string]string{"folder": "docs", "in": in, "path": path, "modified": fmt.Sprint(int64(sentModTime))}
 	response := s.want(status, "POST", "uploads/", "", s.authorization, tusVersion,
 		fmt.Sprint("Upload-Length: ", size), "Upload-Metadata: "+tusd.SerializeMetadataHeader(metadata))
 	return "uploads/" + response.header.Get("Location")
@@ -85,6 +92,80 @@ func TestResumableUploadsOfLogin(t *testing.T) {
 	phone.announce(403, "taken", 4)
 	phone.send(204, phone.announce(201, "new/photo", 5), 0, "photo")
 	m.wantFile("new/photo", "photo")
+}
+
+type occupant struct{ Kind, ID string }
+
+func (s sender) check(paths ...string) []occupant {
+	s.t.Helper()
+	request, err := json.Marshal(map[string]any{"folder": "docs", "paths": paths})
+	must(s.t, err)
+	response := s.want(200, "POST", "upload-check", string(request), s.authorization, "Content-Type: application/json")
+	var found struct{ Items []occupant }
+	must(s.t, json.Unmarshal([]byte(response.body), &found))
+	return found.Items
+}
+
+func TestUploadFollowsItsDirectory(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t).start("")
+	dav := m.writer()
+	anna := dav.sender()
+	byPath := anna.announce(201, "trip/day/50%25", 1)
+	trip := anna.check("trip")[0].ID
+	byID := anna.announceIn(201, trip, "b", 1)
+	late := anna.announceIn(201, trip, "day/c", 1)
+	dav.want(201, "MOVE", "trip", "", "Destination: /dav/rome")
+	anna.send(204, byPath, 0, "a")
+	anna.send(204, byID, 0, "b")
+	m.wantFile("rome/day/50%", "a")
+	m.wantFile("rome/b", "b")
+
+	dav.want(204, "DELETE", "rome", "")
+	refusal := anna.want(422, "PATCH", late, "c", anna.authorization, tusVersion,
+		"Upload-Offset: 0", "Content-Type: application/offset+octet-stream")
+	if !strings.Contains(refusal.body, "its folder has been deleted") {
+		t.Errorf("the refusal is %s", refusal.body)
+	}
+	anna.announceIn(422, trip, "new/d", 1)
+	dav.want(404, "PROPFIND", "trip", "", "Depth: 0")
+	dav.want(404, "PROPFIND", "rome", "", "Depth: 0")
+}
+
+func TestUploadCheckKnowsBothFormsAndPassesOverUnusableNames(t *testing.T) {
+	t.Parallel()
+	dav := newMachine(t).start("").writer()
+	dav.want(201, "PUT", "caf%C3%A9", "x")
+	got := dav.sender().check(strings.Repeat("x", 300), ".lockstep/a", "caf\u00e9/below", "cafe\u0301")
+	if want := []occupant{{}, {}, {}, {Kind: "file"}}; !slices.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestUploadLinkNamesWhatItRefusesAndEndsWithItsDirectory(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t).start("")
+	dav := m.writer()
+	dav.want(201, "MKCOL", "inbox", "")
+	request := api.ShareLinkRequest{Target: api.Target{Folder: "docs", Rel: "inbox"}, UploadOnly: true}
+	link, err := api.OpShareLink.Call(m.ctx, m.api, request)
+	must(t, err)
+	visitor := sender{login{machine: m}, "Authorization: none"}
+	visitor.URL = strings.TrimSuffix(link.URL, "/") + "/"
+	const part = "--b\r\nContent-Disposition: form-data; name=file; filename=%s\r\n\r\ntext\r\n"
+	form := fmt.Sprintf(part+part+"--b--\r\n", "Thumbs.db", "photo")
+	page := visitor.want(403, "POST", "", form, "Content-Type: multipart/form-data; boundary=b")
+	if !strings.Contains(page.body, "“Thumbs.db” was not saved") {
+		t.Errorf("the page is %s", page.body)
+	}
+	m.wantFile("inbox/photo", "text")
+
+	upload := visitor.announce(201, "late", 1)
+	dav.want(204, "DELETE", "inbox", "")
+	if page := visitor.want(410, "GET", "", ""); !strings.Contains(page.body, "no longer works") {
+		t.Errorf("the page is %s", page.body)
+	}
+	visitor.send(410, upload, 0, "x")
 }
 
 func TestResumableUploadsToLink(t *testing.T) {

@@ -2,12 +2,15 @@ package link
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
 	"github.com/lockstep-sync/lockstep/internal/archive"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -33,6 +36,9 @@ func (v *visit) serveInbox(ctx context.Context) error {
 	if v.path != "" {
 		return missingFile
 	}
+	if _, err := v.link.Stat(ctx, ""); err != nil {
+		return err
+	}
 	page := inboxPage{frame: frame{Title: "Send files", Expires: v.link.Share().Expires, Site: v.frame().Site}}
 	if v.isRead() {
 		page.Received, _ = strconv.Atoi(v.r.URL.Query().Get("received")) // Anything else counts as none.
@@ -49,7 +55,7 @@ func (v *visit) serveInbox(ctx context.Context) error {
 		return nil
 	}
 	failure := v.explain(err)
-	if failure == endedLink || failure == pausedLink {
+	if failure.status == http.StatusGone {
 		return failure
 	}
 	page.Received = received
@@ -58,15 +64,19 @@ func (v *visit) serveInbox(ctx context.Context) error {
 	return nil
 }
 
-// receive saves each file of the form once it has arrived whole. It stops at the first failure. The form is for
-// curl, and for browsers without script.
+// receive saves each file of the form once it has arrived whole. It passes over a file whose name is refused, and
+// stops at any other failure. The form is for curl, and for browsers without script.
 func (v *visit) receive(ctx context.Context) (received int, _ error) {
 	form, err := v.r.MultipartReader()
 	if err != nil {
 		return 0, noFiles
 	}
-	for {
+	var skipped *problem
+	for sent := 0; ; sent++ {
 		part, err := form.NextRawPart()
+		if err == io.EOF && skipped != nil {
+			return received, skipped
+		}
 		if err == io.EOF && received > 0 { // If the form is cut short, the error only wraps io.EOF.
 			return received, nil
 		}
@@ -77,15 +87,31 @@ func (v *visit) receive(ctx context.Context) (received int, _ error) {
 			return received, interrupted
 		case part.FileName() == "":
 			return received, noFiles
-		case received == maxFilesPerRequest:
+		case sent == maxFilesPerRequest:
 			return received, tooManySent
 		}
 		file := access.Addition{Name: uploadName(part.FileName()), Size: -1}
-		if err := v.link.Add(ctx, file, wholeFile{part}); err != nil {
+		err = v.link.Add(ctx, file, wholeFile{part})
+		switch {
+		case err == nil:
+			received++
+		case isAboutName(err):
+			refusal := *v.explain(err)
+			refusal.text = fmt.Sprintf("“%.80s” was not saved. %s", file.Name, refusal.text)
+			if skipped != nil {
+				refusal.text = skipped.text + " " + refusal.text
+			}
+			skipped = &refusal
+		default:
 			return received, err
 		}
-		received++
 	}
+}
+
+// isAboutName reports whether err refuses a file only for its name.
+func isAboutName(err error) bool {
+	cause := api.AsError(err).Cause
+	return access.IsProtected(err) || cause.Is(reason.DriveInvalidPath) || cause.Is(reason.DriveIgnored)
 }
 
 // shortcutName matches the files that Explorer acts on as soon as it shows their directory. For example, it signs in

@@ -176,6 +176,9 @@ func (v *visit) explain(err error) *problem {
 		return endedLink
 	}
 	status := access.HTTPStatus(err)
+	if status == http.StatusNotFound && v.link != nil && v.link.Share().UploadOnly {
+		return goneInbox
+	}
 	if status == http.StatusNotFound {
 		return missingFile
 	}

@@ -101,6 +101,7 @@ var (
 	unknownLink = &problem{http.StatusNotFound, "This link does not work", "Check that you have the whole address, or ask for a new link."}
 	endedLink   = &problem{http.StatusGone, "This link has ended", "It has expired or was withdrawn. Ask the person who sent it for a new one."}
 	pausedLink  = &problem{http.StatusGone, "This link is paused", "Ask the person who sent it to resume it. Then open it again."}
+	goneInbox   = &problem{http.StatusGone, "This link no longer works", "The folder that received its files has been deleted. Ask for a new link."}
 	missingFile = &problem{http.StatusNotFound, "There is no such file", "It may have been moved or deleted."}
 	wrongMethod = &problem{http.StatusMethodNotAllowed, "That is not possible", "This link does not allow it."}
 	tooManyZips = &problem{http.StatusServiceUnavailable, "Too many downloads", "Try again in a few minutes, or download single files."}

@@ -28,9 +28,8 @@ func (b inbox) Save(ctx context.Context, file resumable.File, data io.Reader) er
 	return b.link.Add(ctx, additionOf(file), data)
 }
 
-func (b inbox) Has(_ context.Context, file resumable.File, hash id.Digest) bool {
-	return !file.IsDirectory && b.link.HasAdded(additionOf(file), hash)
-}
+// DirectoryOf leaves an upload to its path. That starts at the link's directory, wherever it is now.
+func (b inbox) DirectoryOf(context.Context, resumable.File) string { return "" }
 
 func (b inbox) Explain(err error) *resumable.Refusal {
 	failure := b.explain(err)
@@ -40,7 +39,9 @@ func (b inbox) Explain(err error) *resumable.Refusal {
 func additionOf(file resumable.File) access.Addition {
 	names := uploadNames(file.Path)
 	last := len(names) - 1
-	return access.Addition{Directories: names[:last], Name: names[last], Size: file.Size, ModTime: file.Modified}
+	return access.Addition{
+		Directories: names[:last], Name: names[last], Size: file.Size, ModTime: file.Modified, Key: file.Key,
+	}
 }
 
 func uploadNames(path id.Path) (names []string) {

@@ -1,19 +1,22 @@
 package resumable
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"net/url"
 	"time"
 
 	tusd "github.com/tus/tusd/v2/pkg/handler"
-	"github.com/zeebo/blake3"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/home/spool"
-	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 // exchange is one request for an upload. It implements tusd.Upload.
@@ -48,7 +51,11 @@ func (x *exchange) create(ctx context.Context, info tusd.FileInfo) error {
 	if err != nil {
 		return err
 	}
-	r := record{Owner: x.to.Owner(), Share: quota.Share, Metadata: info.MetaData, Size: info.Size}
+	r := record{Owner: x.to.Owner(), Share: quota.Share, Metadata: maps.Clone(info.MetaData), Size: info.Size}
+	if dir := x.to.DirectoryOf(ctx, file); dir != "" {
+		r.Metadata["in"] = dir
+		r.Metadata["path"] = url.PathEscape(file.Path.Base())
+	}
 	x.upload, err = x.store.add(uploadID, r, quota)
 	return err
 }
@@ -188,59 +195,29 @@ func (x *exchange) saveOrKeep(ctx context.Context, r record) error {
 		return err
 	}
 	defer data.Close()
-	if r.Attempted {
-		err = x.saveAgain(ctx, file, data)
-	} else {
-		err = x.save(ctx, file, data)
-	}
+	err = x.save(ctx, file, data)
 	if err != nil {
 		_ = x.keep(data, max(0, r.Size-1)) // Otherwise the client repeats its whole last request.
 	}
 	return err
 }
 
+// save may follow an attempt that has worked after all, as when a commit times out or the daemon is killed. So all
+// attempts have one key, which is stored before the first.
 func (x *exchange) save(ctx context.Context, file File, data *spool.File) error {
-	if err := x.store.update(x.upload, func(r *record) { r.Attempted = true }); err != nil {
+	err := x.store.update(x.upload, func(r *record) {
+		r.Attempted = true
+		r.Key = cmp.Or(r.Key, rand.Text())
+		file.Key = r.Key
+	})
+	if err != nil {
 		return err
 	}
-	return x.to.Save(ctx, file, &Data{Reader: data.Content(), file: data, charged: &x.upload.charged})
-}
-
-// saveAgain follows an attempt that may have worked, as when a commit times out or the daemon is killed.
-func (x *exchange) saveAgain(ctx context.Context, file File, data *spool.File) error {
-	hash, err := x.hashOf(data)
-	if err != nil {
-		return fmt.Errorf("read an upload: %w", err)
-	}
-	if x.to.Has(ctx, file, hash) {
-		return nil
-	}
-	err = x.save(ctx, file, data)
-	if err != nil && x.to.Has(ctx, file, hash) { // The first attempt was still in the queue.
+	err = x.to.Save(ctx, file, &Data{Reader: data.Content(), file: data, charged: &x.upload.charged})
+	if err != nil && api.AsError(err).Cause.Is(reason.AlreadyDone) {
 		return nil
 	}
 	return err
-}
-
-// hashOf reads the part that can no longer change only once. Otherwise each repeated last byte would make the
-// server read the whole file.
-func (x *exchange) hashOf(data *spool.File) (id.Digest, error) {
-	u := x.upload
-	if u.hasher == nil {
-		u.hasher = blake3.New()
-	}
-	r, _ := x.store.recordOf(u)
-	unread := io.NewSectionReader(data.Content(), u.hashed, r.Size-u.hashed)
-	read, err := io.CopyN(u.hasher, unread, r.Offset-u.hashed)
-	u.hashed += read
-	if err != nil {
-		return id.Digest{}, err
-	}
-	whole := u.hasher.Clone()
-	if _, err := io.Copy(whole, unread); err != nil {
-		return id.Digest{}, err
-	}
-	return id.Digest(whole.Sum(nil)), nil
 }
 
 func (x *exchange) explain(err error) *Refusal {

@@ -37,6 +37,8 @@ const (
 // File is what a client has announced.
 type File struct {
 	Folder string
+	// In, if set, is the ID of the directory at which Path starts.
+	In string
 	// Path is valid. The directories above it may not exist yet.
 	Path id.Path
 	// IsDirectory is true for an empty directory, which a client sends as a path with a final slash, and no data.
@@ -46,6 +48,8 @@ type File struct {
 	// Modified is zero if it is not known.
 	Modified time.Time
 	Size     int64
+	// Key is the api.DriveChange.Key of the save. It is empty until the file has arrived.
+	Key string
 }
 
 // Destination is where the uploads of one credential go.
@@ -56,10 +60,11 @@ type Destination interface {
 	// throughout an upload.
 	Quota(File) (Quota, error)
 	// Save must refuse what it can before it reads data. It is called when an upload is announced, with data
-	// that fails, and again with a *Data.
+	// that fails, and again with a *Data. A repeat with the same File.Key must have no further effect.
 	Save(ctx context.Context, file File, data io.Reader) error
-	// Has reports whether an earlier Save, of content with this hash, has worked after all.
-	Has(ctx context.Context, file File, hash id.Digest) bool
+	// DirectoryOf returns the ID of the directory that an announced file is in, so that the upload follows when that is
+	// renamed. If it returns "", the upload goes by its path.
+	DirectoryOf(context.Context, File) string
 	// Explain returns what the client may know of an error.
 	Explain(error) *Refusal
 }
@@ -132,7 +137,7 @@ func parseFile(metadata map[string]string, size int64) (File, error) {
 		return File{}, errBadPath
 	}
 	file := File{
-		Folder: metadata["folder"], Path: id.Path(path), IsDirectory: isDirectory,
+		Folder: metadata["folder"], In: metadata["in"], Path: id.Path(path), IsDirectory: isDirectory,
 		Replace: metadata["replace"], Size: size,
 	}
 	// A date that makes no sense is no reason to refuse the file.

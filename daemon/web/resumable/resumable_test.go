@@ -21,7 +21,6 @@ import (
 	tusd "github.com/tus/tusd/v2/pkg/handler"
 
 	"github.com/lockstep-sync/lockstep/daemon/home/spool"
-	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 const dataType = "application/offset+octet-stream"
@@ -32,6 +31,7 @@ type client struct {
 	store *Store
 	name  string
 	saved []string
+	keys  []string // of saved
 	// failBefore and failAfter are the errors of a save that has not worked, and of one that has.
 	failBefore, failAfter error
 	// quota, if set, replaces the usual one.
@@ -52,7 +52,10 @@ func (c *client) Quota(File) (Quota, error) {
 	return Quota{Share: c.name, IsLimited: true, Room: 100}, nil
 }
 
-func (c *client) Save(_ context.Context, _ File, data io.Reader) error {
+func (c *client) Save(_ context.Context, file File, data io.Reader) error {
+	if slices.Contains(c.keys, file.Key) {
+		return nil
+	}
 	if c.failBefore != nil {
 		return c.failBefore
 	}
@@ -61,12 +64,11 @@ func (c *client) Save(_ context.Context, _ File, data io.Reader) error {
 		return err
 	}
 	c.saved = append(c.saved, string(content))
+	c.keys = append(c.keys, file.Key)
 	return c.failAfter
 }
 
-func (c *client) Has(_ context.Context, _ File, hash id.Digest) bool {
-	return slices.ContainsFunc(c.saved, func(content string) bool { return id.Sum([]byte(content)) == hash })
-}
+func (c *client) DirectoryOf(context.Context, File) string { return "" }
 
 func (c *client) restart() { c.store = Open(c.store.dir) }
 
@@ -131,6 +133,21 @@ func TestUploadAndReceiptSurviveRestart(t *testing.T) {
 	c.send(409, u, 3, "def")
 	c.wantSaved("abcdef")
 	c.announce(201, 100, "")
+}
+
+func TestUploadOfAnEarlierReleaseContinues(t *testing.T) {
+	c := newClient(t)
+	for name, content := range map[string]string{
+		"0123":      "ab",
+		"0123.json": `{"owner":"anna","share":"anna","metadata":{"folder":"docs","path":"d/f"},"size":3,"offset":2,"attempted":true}`,
+	} {
+		if err := os.WriteFile(filepath.Join(c.store.dir.Path, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.restart()
+	c.send(204, "0123", 2, "c")
+	c.wantSaved("abc")
 }
 
 func TestLostDataLeavesNoHole(t *testing.T) {

@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/zeebo/blake3"
-
 	"github.com/lockstep-sync/lockstep/daemon/home/spool"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/fileops"
@@ -43,9 +41,11 @@ type record struct {
 	// Offset counts the bytes that are safely on the disk. It is less than Size until Saved.
 	Offset int64 `json:"offset"`
 	// Attempted is set before a save, which may then work even if it is not seen to.
-	Attempted bool      `json:"attempted"`
-	Saved     bool      `json:"saved"`
-	Used      time.Time `json:"used"`
+	Attempted bool `json:"attempted"`
+	// Key is the File.Key of each attempt.
+	Key   string    `json:"key,omitempty"`
+	Saved bool      `json:"saved"`
+	Used  time.Time `json:"used"`
 	// IsChunked is set for a Chunked upload. Its Size is that of its Chunks, and of the one that is arriving.
 	IsChunked bool    `json:"chunked,omitempty"`
 	Chunks    []Chunk `json:"chunks,omitempty"`
@@ -59,9 +59,6 @@ type upload struct {
 	id string
 	// saving is needed besides tusd's lock, which does not cover empty files.
 	saving sync.Mutex
-	// hasher has the first hashed bytes, after a failed save. Both are guarded by saving.
-	hasher *blake3.Hasher
-	hashed int64
 	// charged is true while a commit accounts for the upload.
 	charged atomic.Bool
 

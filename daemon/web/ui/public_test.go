@@ -14,7 +14,9 @@ import (
 func TestPublicRoutes(t *testing.T) {
 	const (
 		wantOpen    = "content/{ticket} login pair recall site zip/{ticket}"
-		wantGuarded = "alerts/dismiss browse change compare connect/approve connect/show device/add device/rm devices " +
+		wantGuarded = "alerts/dismiss browse change compare " +
+			"conflicts conflicts/draft conflicts/merge conflicts/resolve conflicts/show " +
+			"connect/approve connect/show device/add device/rm devices " +
 			"find link log move photos/days photos/list qr recent remember rollback session " +
 			"share/audience share/link share/rm share/set shares show " +
 			"sign-out taken thumbnail undelete undo upload-check uploads/ zip-link"

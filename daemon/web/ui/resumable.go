@@ -3,6 +3,7 @@ package ui
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/drive"
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
 	"github.com/lockstep-sync/lockstep/daemon/web/resumable"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -50,70 +52,117 @@ func (d destination) Quota(file resumable.File) (resumable.Quota, error) {
 	return folder.Quota()
 }
 
+var (
+	errReplacedMeanwhile = newError(http.StatusConflict,
+		"the file has changed since you chose to replace it", "look at it, and upload again")
+	errDirectoryGone = newError(http.StatusNotFound,
+		"this was not saved, because its folder has been deleted or moved away", "upload it to another folder")
+)
+
 func (d destination) Save(ctx context.Context, file resumable.File, data io.Reader) error {
 	if file.IsDirectory {
-		return d.makeDirectories(ctx, file.Folder, file.Path)
+		return explainGone(file.In, d.makeDirectories(ctx, file, file.Path))
 	}
-	if err := d.makeDirectories(ctx, file.Folder, file.Path.Dir()); err != nil {
-		return err
+	if err := d.makeDirectories(ctx, file, file.Path.Dir()); err != nil {
+		return explainGone(file.In, err)
 	}
 	return d.saveFile(ctx, file, data)
+}
+
+// explainGone replaces the error for a missing directory, if the request has named that by the ID in.
+func explainGone(in string, err error) error {
+	if in != "" && api.DriveCode(err) == reason.DriveNotFound.Code() {
+		return errDirectoryGone
+	}
+	return err
 }
 
 // saveFile replaces only the version that the user was asked about.
 func (d destination) saveFile(ctx context.Context, file resumable.File, data io.Reader) error {
 	change := api.DriveChange{
-		Folder: file.Folder, Action: api.DriveSave, Path: api.RawPath(file.Path),
-		Size: file.Size, ModTime: file.Modified, Exclusive: file.Replace == "",
+		Folder: file.Folder, Action: api.DriveSave, In: file.In, Path: api.RawPath(file.Path), Key: file.Key,
+		Size: file.Size, ModTime: file.Modified, Exclusive: true,
 	}
 	if file.Replace != "" {
-		base, err := d.stat(ctx, file.Folder, file.Path)
-		if err != nil {
-			return err
+		base, err := d.stat(ctx, file, file.Path)
+		switch {
+		case err != nil:
+			return explainGone(file.In, err)
+		case base.Version == file.Replace:
+			change.Base = &base
+			change.Exclusive = false
+		case file.Key == "": // Otherwise an earlier attempt may have made the other version, which the drive knows.
+			return errReplacedMeanwhile
 		}
-		if base.Version != file.Replace {
-			return newError(http.StatusConflict,
-				"the file has changed since you chose to replace it", "look at it, and upload again")
-		}
-		change.Base = &base
 	}
 	// The administrator's node is behind the control socket, and would write what comes through that to disk again.
 	if complete, ok := data.(*resumable.Data); ok && d.from.Owner == "" {
 		change.Source = api.RawPath(complete.Name())
 	}
 	_, err := api.OpDriveChange.Call(ctx, d.from.Node, change, data)
-	return err
+	if file.Replace != "" && api.DriveCode(err) == reason.DriveExists.Code() {
+		return errReplacedMeanwhile
+	}
+	return explainGone(file.In, err)
 }
 
-func (d destination) makeDirectories(ctx context.Context, folder string, path id.Path) error {
-	if path == "" {
+// makeDirectories makes dir, which starts where the path of file does.
+func (d destination) makeDirectories(ctx context.Context, file resumable.File, dir id.Path) error {
+	if dir == "" {
 		return nil
 	}
-	found, err := d.stat(ctx, folder, path)
+	found, err := d.stat(ctx, file, dir)
 	if err != nil || found.Kind == api.DriveDirectory {
 		return err
 	}
-	if err := d.makeDirectories(ctx, folder, path.Dir()); err != nil {
+	if found.Kind != "" {
+		return newError(http.StatusConflict, fmt.Sprintf("%q is a file, and not a folder", dir.Base()), "rename that first")
+	}
+	return drive.MakeDirectories(dir, func(change api.DriveChange) error {
+		change.Folder = file.Folder
+		change.In = file.In
+		_, err := api.OpDriveChange.Call(ctx, d.from.Node, change, nil)
 		return err
-	}
-	change := api.DriveChange{Folder: folder, Action: api.DriveMakeDirectory, Path: api.RawPath(path)}
-	_, err = api.OpDriveChange.Call(ctx, d.from.Node, change, nil)
-	if err != nil && found.Kind == "" && api.AsError(err).Cause.Is(reason.DriveExists) {
-		return nil // Another file of the same directory was faster.
-	}
-	return err
+	})
 }
 
-func (d destination) Has(ctx context.Context, file resumable.File, hash id.Digest) bool {
-	found, err := d.stat(ctx, file.Folder, file.Path)
-	return err == nil && !file.IsDirectory && found.Kind == api.DriveFile && found.Hash == hash
+func (d destination) DirectoryOf(ctx context.Context, file resumable.File) string {
+	if file.IsDirectory || file.Path.Dir() == "" {
+		return ""
+	}
+	found, _ := d.stat(ctx, file, file.Path.Dir()) // Without an ID, the save finds out what is wrong.
+	return d.idOf(file.Folder, found)
 }
 
-// stat returns a zero entry if path is free.
-func (d destination) stat(ctx context.Context, folder string, path id.Path) (api.DriveEntry, error) {
-	request := api.DriveStatRequest{DriveTree: api.DriveTree{Folder: folder}, Path: api.RawPath(path)}
-	found, err := api.OpDriveStat.Call(ctx, d.from.Node, request)
-	if err != nil && api.AsError(err).Cause.Is(reason.DriveNotFound) {
+// idOf returns the ID by which an upload can name a directory, or "". An upload-only login goes by paths, because it
+// loses sight of others' directories at a restart, and only making them again brings that back.
+func (d destination) idOf(folder string, dir api.DriveEntry) string {
+	if dir.Kind != api.DriveDirectory {
+		return ""
+	}
+	if session, isShare := d.from.Node.(*access.Session); isShare {
+		a, err := session.Access(folder)
+		if err != nil || a.Share().UploadOnly {
+			return ""
+		}
+	}
+	return dir.ID
+}
+
+// stat returns what has a path that starts where that of file does, in either Unicode form. It returns a zero entry if
+// the path is free, and fails if its start is gone.
+func (d destination) stat(ctx context.Context, file resumable.File, path id.Path) (api.DriveEntry, error) {
+	tree := api.DriveTree{Folder: file.Folder}
+	request := api.DriveLocateRequest{DriveTree: tree, Entry: file.In, Path: api.RawPath(path)}
+	place, err := api.OpDriveLocate.Call(ctx, d.from.Node, request)
+	if err != nil {
+		return api.DriveEntry{}, err
+	}
+	if place.Deleted {
+		return api.DriveEntry{}, api.ErrEntryGone()
+	}
+	found, err := api.OpDriveStat.Call(ctx, d.from.Node, api.DriveStatRequest{DriveTree: tree, Path: place.Path})
+	if api.DriveCode(err) == reason.DriveNotFound.Code() {
 		return api.DriveEntry{}, nil
 	}
 	return found, err

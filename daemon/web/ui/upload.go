@@ -10,12 +10,14 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/web/resumable"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 type uploadCheckRequest struct {
 	Folder string        `json:"folder"`
+	In     string        `json:"in,omitempty" doc:"The ID of the directory at which the paths start, wherever that is now."`
 	Paths  []api.RawPath `json:"paths" maxItems:"1000"`
 }
 
@@ -23,27 +25,35 @@ type uploadCheckResponse struct {
 	Items []occupant `json:"items" nullable:"false" doc:"What each path has now, in the order of the request."`
 }
 
-// occupant is empty if a path is free.
+// occupant is empty if a path is free, or cannot be used. The upload then says why, and does not hold up the others.
 type occupant struct {
 	Kind    api.DriveKind `json:"kind,omitempty"`
 	Version string        `json:"version,omitempty"`
+	ID      string        `json:"id,omitempty" doc:"Of a directory, for the in of an upload."`
 }
 
 func (h filesAPI) checkUpload(ctx context.Context, r uploadCheckRequest) (uploadCheckResponse, error) {
 	items := make([]occupant, len(r.Paths))
+	to := destination{callerOf(ctx)}
 	for i, path := range r.Paths {
-		found, err := destination{callerOf(ctx)}.stat(ctx, r.Folder, id.Path(path))
+		found, err := to.stat(ctx, resumable.File{Folder: r.Folder, In: r.In}, id.Path(path))
+		code := api.DriveCode(err)
+		if code == reason.DriveInvalidPath.Code() || code == reason.DriveNotDirectory.Code() {
+			continue
+		}
 		if err != nil {
 			return uploadCheckResponse{}, err
 		}
-		items[i] = occupant{found.Kind, found.Version}
+		items[i] = occupant{Kind: found.Kind, Version: found.Version, ID: to.idOf(r.Folder, found)}
 	}
 	return uploadCheckResponse{items}, nil
 }
 
 type uploadRequest struct {
 	Folder   string    `query:"folder" required:"true"`
-	Path     string    `query:"path" required:"true" doc:"Relative to the folder. Its directory must exist."`
+	Path     string    `query:"path" required:"true" doc:"Relative to the folder, or to in. Its directory must exist."`
+	In       string    `query:"in" doc:"The ID of the directory at which path starts, wherever that is now."`
+	Key      string    `query:"key" maxLength:"64" doc:"A random text. A request that repeats it has no further effect."`
 	Replace  string    `query:"replace" doc:"The version to replace, from upload-check. Without it, the path must be free."`
 	Modified time.Time `query:"modified" doc:"The default is now."`
 }
@@ -65,8 +75,8 @@ func (h filesAPI) upload(ctx context.Context, r *uploadRequest) (*huma.StreamRes
 		}
 		to := destination{callerOf(ctx)}
 		file := resumable.File{
-			Folder: r.Folder, Path: id.Path(r.Path), Size: request.ContentLength,
-			Replace: r.Replace, Modified: r.Modified,
+			Folder: r.Folder, In: r.In, Path: id.Path(r.Path), Size: request.ContentLength,
+			Replace: r.Replace, Modified: r.Modified, Key: r.Key,
 		}
 		body := longBody{request.Body, http.NewResponseController(w)}
 		if err := to.saveFile(ctx, file, body); err != nil {

@@ -18,6 +18,9 @@ import (
 func TestUploadNeedsConsent(t *testing.T) {
 	var changes []api.DriveChange
 	node := api.Handlers{}
+	api.OpDriveLocate.Handle(node, func(_ context.Context, r api.DriveLocateRequest) (api.DrivePlace, error) {
+		return api.DrivePlace{Path: r.Path}, nil
+	})
 	api.OpDriveStat.Handle(node, func(context.Context, api.DriveStatRequest) (api.DriveEntry, error) {
 		return api.DriveEntry{Kind: api.DriveFile, Version: "02"}, nil
 	})

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -324,6 +325,39 @@ func TestBrowserUploadLinkResumesInNewPage(t *testing.T) {
 	choose()
 	b.awaitUpload("Arrived")
 	owner.wantResumed(proxy, film, "inbox/film.bin")
+}
+
+func TestBrowserUploadContinuesAfterReloadAndRename(t *testing.T) {
+	const size = 40 << 20
+	ctx := testContext(t, 10*time.Minute)
+	b := newBrowser(t, ctx)
+	owner := newLinkOwner(t, ctx, map[string]string{"trip/plan.txt": "plan"})
+	film := noiseFile(t, size)
+	login, site := owner.uploader()
+	proxy := newRationedProxy(t, site, size/2)
+	b.do(chromedp.EmulateViewport(375, 800))
+	b.openFolderAs(login, proxy.address)
+	b.click("trip")
+	b.see("plan.txt")
+	b.pickFromDisk("input[type=file]", film)
+	b.see("The connection was lost")
+
+	b.do(chromedp.Navigate("about:blank"))
+	must(t, os.Rename(treePath(owner.node, "trip"), treePath(owner.node, "rome")))
+	lockstep(t, ctx, owner.node, 0, "wait")
+	proxy.limit.Store(10 * size)
+	b.do(chromedp.Navigate("http://" + proxy.address + "/"))
+	b.see("1 upload was interrupted")
+	b.audit("upload-interrupted")
+	b.pickFromDisk(".upload-tray input", noiseFile(t, 10))
+	b.see("That is not the same file")
+	b.pickFromDisk(".upload-tray input", film)
+	b.awaitUpload("Uploaded 1 file")
+	owner.wantResumed(proxy, film, "rome/film.bin")
+
+	b.chooseFiles(map[string]string{strings.Repeat("x", 300): "too long", "fine.txt": "fine"})
+	b.see("1 upload failed")
+	waitContent(t, ctx, treePath(owner.node, "fine.txt"), "fine")
 }
 
 // seeUncovered waits until a tap in the middle of each named control would reach it.

@@ -2,20 +2,20 @@
 import { encodePath, takePicked, useDrop } from "./lib/chosen.js";
 import { number } from "./lib/format.js";
 import { useStore } from "./lib/hooks.js";
-import { describe, enqueue, isSaving, remove, retry, summarize, uploads } from "./lib/uploads.js";
+import { connect, describe, enqueue, isSaving, remove, resume, retry, summarize, uploads } from "./lib/uploads.js";
 import { html, render, useRef, useState } from "./lib/view.js";
 
 /** @typedef {import("./lib/uploads.js").Job} Job */
 
 /** @param {import("./lib/chosen.js").Chosen[]} chosen */
 function send(chosen) {
-  enqueue(chosen.map((c) => ({ ...c, endpoint: "uploads/", headers: {}, metadata: { path: encodePath(c.name) } })));
+  enqueue(chosen.map((c) => ({ ...c, metadata: { path: encodePath(c.name) } })));
 }
 
-/** @param {{label: string, directory?: boolean}} props */
-function Picker({ label, directory = false }) {
+/** @param {{label: string, directory?: boolean, onChosen?: typeof send}} props */
+function Picker({ label, directory = false, onChosen = send }) {
   const input = useRef(/** @type {HTMLInputElement | null} */ (null));
-  const onChange = () => input.current && send(takePicked(input.current));
+  const onChange = () => input.current && onChosen(takePicked(input.current));
   return html`<button type="button" class="button ${directory ? "plain" : ""}" onClick=${() => input.current?.click()}>
       ${label}
     </button>
@@ -36,7 +36,10 @@ function Row({ job }) {
 }
 
 function Progress() {
-  const { headline, isBusy, hasFailures, sent, size, shown, hidden } = summarize(useStore(uploads));
+  const [problem, setProblem] = useState("");
+  /** @type {typeof send} */
+  const onChosenAgain = (chosen) => setProblem(resume(chosen));
+  const { headline, isBusy, hasFailures, hasInterrupted, sent, size, shown, hidden } = summarize(useStore(uploads));
   if (shown.length === 0) return null;
   return html`<div>
       <p class="note" role="status">${headline}</p>
@@ -44,6 +47,8 @@ function Progress() {
       ${isBusy && html`<small>Keep this page open until all files have arrived.</small>`}
     </div>
     ${hasFailures && html`<button type="button" class="button plain" onClick=${retry}>Try again</button>`}
+    ${hasInterrupted && problem && html`<p class="note bad" role="alert">${problem}</p>`}
+    ${hasInterrupted && html`<${Picker} label="Choose again to continue" onChosen=${onChosenAgain} />`}
     <ul class="sent">
       ${shown.map((job) => html`<${Row} key=${job.id} job=${job} />`)}
       ${hidden > 0 && html`<li>and ${number(hidden)} more</li>`}
@@ -51,20 +56,16 @@ function Progress() {
 }
 
 function Sender() {
-  const [problem, setProblem] = useState("");
-  const isOver = useDrop((chosen) => {
-    setProblem("");
-    send(chosen);
-  }, setProblem);
+  const isOver = useDrop(send);
   return html`<div class="dropzone ${isOver ? "over" : ""}">
       <${Picker} label="Send files" />
       <${Picker} label="Send a folder" directory />
       ${matchMedia("(pointer: coarse)").matches || html`<small>Or drop them here.</small>`}
     </div>
-    ${problem && html`<p class="note bad" role="alert">${problem}</p>`}
     <${Progress} />`;
 }
 
+connect({ endpoint: "uploads/", headers: {} });
 const place = /** @type {HTMLElement} */ (document.querySelector(".sender"));
 place.replaceChildren();
 render(html`<${Sender} />`, place);

@@ -6,7 +6,7 @@ import { useStore } from "../lib/hooks.js";
 import { baseName, display } from "../lib/path.js";
 import { refresh, session, titleOf } from "../lib/session.js";
 import { plan, send, withFreeNames } from "../lib/uploadplan.js";
-import { describe, isSaving, remove, retry, summarize, uploads } from "../lib/uploads.js";
+import { connect, describe, isSaving, remove, resume, retry, summarize, uploads } from "../lib/uploads.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
 import { Button, Dialog, dismissToast, notify, openDialog } from "./actions.js";
 import { Icon, Notice, Sentence } from "./basic.js";
@@ -22,11 +22,15 @@ const SHOWN_NAMES = 5;
 const FINISHED_TRAY_MS = 10_000;
 
 // Signing out, or in as someone else, must leave nothing that still uses the token.
-let uploader = token.value;
-token.addEventListener("change", () => {
-  if (token.value !== uploader) remove(uploads.value);
+/** @type {string | null | undefined} */
+let uploader;
+function followToken() {
+  if (token.value === uploader) return;
   uploader = token.value;
-});
+  connect({ endpoint: "api/v1/uploads/", headers: { Authorization: `Bearer ${uploader}` } });
+}
+token.addEventListener("change", followToken);
+followToken();
 
 /** @param {Place} place */
 export const nameOf = ({ folder, path }) => display(baseName(path)) || titleOf(folder);
@@ -122,11 +126,12 @@ export function UploadButton({ class: className, ...place }) {
  * @param {Place} place
  */
 export function DropTarget(place) {
-  const isOver = useDrop((chosen) => upload(place, chosen), complain);
+  const isOver = useDrop((chosen) => upload(place, chosen));
   return isOver && html`<div class="drop-target">Drop files to add them to ${nameOf(place)}</div>`;
 }
 
 const LOOKS = {
+  interrupted: { icon: "clock", tone: "warn" },
   queued: { icon: "clock", tone: "neutral" },
   sending: { icon: "upload", tone: "info" },
   waiting: { icon: "wifi-off", tone: "warn" },
@@ -138,7 +143,10 @@ const LOOKS = {
 function Row({ job }) {
   const { icon, tone } = LOOKS[job.state];
   const canCancel = job.state !== "saved" && !isSaving(job);
-  const cancel = { "aria-label": `Cancel ${job.name}`, onClick: () => remove([job]) };
+  const cancel = {
+    "aria-label": `${job.state === "interrupted" ? "Discard" : "Cancel"} ${job.name}`,
+    onClick: () => remove([job]),
+  };
   return html`<li class=${tone}>
     <${Icon} name=${icon} />
     <div>
@@ -149,21 +157,32 @@ function Row({ job }) {
   </li>`;
 }
 
+/** Resume asks for the files of the interrupted uploads, because a page cannot open a file by itself. */
+function Resume() {
+  const picker = useRef(/** @type {HTMLInputElement | null} */ (null));
+  const [problem, setProblem] = useState("");
+  const onChange = () => picker.current && setProblem(resume(takePicked(picker.current)));
+  return html`${problem && html`<p class="again" role="alert">${problem}</p>`}
+    <button class="again" onClick=${() => picker.current?.click()}>Choose again to continue</button>
+    <input ref=${picker} type="file" multiple hidden onChange=${onChange} />`;
+}
+
 /** UploadTray belongs in the shell, because uploads go on while the user opens other pages. */
 export function UploadTray() {
   const jobs = useStore(uploads);
   const [isOpen, setOpen] = useState(true);
-  const { headline, isBusy, hasFailures, sent, size, shown, hidden } = summarize(jobs);
+  const { headline, isBusy, hasFailures, hasInterrupted, sent, size, shown, hidden } = summarize(jobs);
   const clear = () => remove(jobs.filter((job) => !isSaving(job)));
   useEffect(() => {
     if (isBusy || jobs.length === 0) return;
     refresh();
-    if (hasFailures) return setOpen(true);
+    if (hasFailures || hasInterrupted) return setOpen(true);
     const timer = setTimeout(clear, FINISHED_TRAY_MS);
     return () => clearTimeout(timer);
   }, [jobs]);
   if (jobs.length === 0) return null;
 
+  const idleLabel = hasInterrupted ? "Discard" : "Done";
   const progress = html`<div class="upload-progress">
     <progress aria-label="Progress" value=${sent} max=${size || 1} />
     <small>${bytes(sent)} of ${bytes(size)}. Keep this page open.</small>
@@ -175,12 +194,13 @@ export function UploadTray() {
   return html`<section class="upload-tray" aria-label="Uploads">
     <header>
       <strong role="status">${headline}</strong>
-      <button class="quiet" onClick=${clear}>${isBusy ? "Cancel all" : "Done"}</button>
+      <button class="quiet" onClick=${clear}>${isBusy ? "Cancel all" : idleLabel}</button>
       <button class="quiet" aria-label="List of uploads" aria-expanded=${isOpen} onClick=${() => setOpen(!isOpen)}>
         <${Icon} name="chevron-right" />
       </button>
     </header>
     ${isBusy && progress}${isOpen && list}
     ${isOpen && hasFailures && html`<button class="again" onClick=${retry}>Try again</button>`}
+    ${isOpen && hasInterrupted && html`<${Resume} />`}
   </section>`;
 }

@@ -5,6 +5,7 @@ import { useEffect, useRef, useState } from "./view.js";
  * @typedef {object} Chosen
  * @property {File} file
  * @property {string} name A relative path. That of an empty directory ends in a slash.
+ * @property {boolean} [isUnreadable] The file then is empty. Its upload fails, so that the user sees its name.
  */
 
 // File managers and NAS systems leave these in directories without showing them, and folders ignore them.
@@ -35,6 +36,19 @@ export function takePicked(input) {
  */
 async function* walk(entry) {
   const name = entry.fullPath.slice(1);
+  try {
+    yield* read(entry, name);
+  } catch {
+    yield { name, file: new File([], entry.name), isUnreadable: true };
+  }
+}
+
+/**
+ * @param {FileSystemEntry} entry
+ * @param {string} name
+ * @returns {AsyncGenerator<Chosen>}
+ */
+async function* read(entry, name) {
   if (entry.isFile) {
     const fileEntry = /** @type {FileSystemFileEntry} */ (entry);
     yield { name, file: await new Promise((resolve, reject) => fileEntry.file(resolve, reject)) };
@@ -66,12 +80,11 @@ async function readDropped(transfer) {
 /**
  * useDrop makes the whole window accept files and directories, and returns whether some are over it.
  * @param {(chosen: Chosen[]) => void} onDrop
- * @param {(message: string) => void} onFailure
  */
-export function useDrop(onDrop, onFailure) {
+export function useDrop(onDrop) {
   const [isOver, setOver] = useState(false);
-  const latest = useRef({ onDrop, onFailure });
-  latest.current = { onDrop, onFailure };
+  const latest = useRef(onDrop);
+  latest.current = onDrop;
   useEffect(() => {
     const listening = new AbortController();
     const isFree = () => !document.querySelector("dialog[open]");
@@ -96,8 +109,7 @@ export function useDrop(onDrop, onFailure) {
     on("drop", (transfer) => {
       setOver(false);
       if (!isFree()) return;
-      const { onDrop, onFailure } = latest.current;
-      readDropped(transfer).then(onDrop, () => onFailure("Nothing was uploaded, because some files cannot be read."));
+      readDropped(transfer).then(latest.current);
     });
     return () => listening.abort();
   }, []);

@@ -1,4 +1,5 @@
 // Sends one file by the tus protocol, however often the connection is lost.
+import { sampleOf } from "./interrupted.js";
 
 // A file is sent in pieces, one in each request, of the first of these sizes that gets through. Some proxies refuse
 // requests of 100 MB, nginx by default those over 1 MB, and many pass on nothing of one that is cut short.
@@ -6,9 +7,6 @@ const PIECE_BYTES = [32 << 20, 8 << 20, 1_000_000, 250_000];
 // A connection that dies with a change of network reports no error. It only stops.
 const STALL_MS = 45_000;
 const RETRY_MS = [0, 1000, 2000, 5000, 10_000];
-// An upload of this size is remembered, so that it continues if the file is chosen again in a new page.
-const REMEMBERED_BYTES = 4 << 20;
-const STORAGE_PREFIX = "lockstep-upload:";
 
 /** @type {Record<number, string>} */
 const FINAL_STATUSES = {
@@ -21,11 +19,19 @@ const FINAL_STATUSES = {
 };
 
 /**
- * @typedef {object} Parcel
- * @property {File} file
+ * @typedef {object} Server
  * @property {string} endpoint Relative to the page, with a final slash.
  * @property {Record<string, string>} headers
- * @property {{path: string, folder?: string, replace?: string}} metadata The path is percent-encoded.
+ *
+ * @typedef {{path: string, folder?: string, in?: string, replace?: string}} Metadata The path is percent-encoded.
+ *
+ * @typedef {import("./chosen.js").Chosen & {metadata: Metadata, directories?: Directories}} Parcel
+ *
+ * @typedef {object} Directories Knows the directories that the files of one upload are in.
+ * @property {(metadata: Metadata) => Metadata} nameByID Lets the path start at the deepest one that is known.
+ * @property {(metadata: Metadata) => void} learn Is called once the directories on the path exist.
+ *
+ * @typedef {{id: string, sample: number}} Started The server's name for an upload, and sampleOf its file.
  *
  * @typedef {{offset: number, bytes: number}} Piece
  *
@@ -64,19 +70,6 @@ async function loadLibrary() {
 }
 
 /**
- * withStorage does nothing if storage is blocked or full.
- * @template T
- * @param {(storage: Storage) => T} use
- */
-function withStorage(use) {
-  try {
-    return use(localStorage);
-  } catch {
-    return null;
-  }
-}
-
-/**
  * @param {Error | import("tus-js-client").DetailedError} error
  * @returns {Failure}
  */
@@ -110,39 +103,48 @@ async function pause(milliseconds, signal) {
 }
 
 /**
- * To a request, a file that has become unreadable looks like a lost connection.
+ * readSample throws if the file has become unreadable. To a request, that looks like a lost connection.
  * @param {File} file
  */
-async function checkReadable(file) {
-  try {
-    await file.slice(0, 1).arrayBuffer();
-  } catch (cause) {
+const readSample = (file) =>
+  sampleOf(file).catch((cause) => {
     throw new Error("The file was changed or removed after you chose it.", { cause });
-  }
-}
+  });
 
-/** forgetTransfers removes the names of unfinished uploads from this browser. */
-export function forgetTransfers() {
-  const keys = Object.keys(localStorage).filter((key) => key.startsWith(STORAGE_PREFIX));
-  for (const key of keys) localStorage.removeItem(key);
-}
+/** @param {Server} server @param {Started} started @param {string} method */
+const ask = ({ endpoint, headers }, { id }, method) =>
+  fetch(endpoint + id, { method, headers: { ...headers, "Tus-Resumable": "1.0.0" } }).catch(() => null);
+
+/**
+ * discard frees what the server has received of an upload. If that fails, it expires.
+ * @param {Server} server @param {Started} [started]
+ */
+export const discard = (server, started) => started && ask(server, started, "DELETE");
+
+/**
+ * offsetOf returns how many bytes of an upload the server has. That is all of them only if the file is saved.
+ * @param {Server} server @param {Started} started
+ */
+export const offsetOf = async (server, started) =>
+  Number((await ask(server, started, "HEAD"))?.headers.get("Upload-Offset") ?? 0);
 
 export class Transfer {
+  #server;
   #parcel;
-  #storageKey;
-  /** The server takes announcements with the same key for the same upload. */
+  /** The server takes announcements with the same key and metadata for the same upload. */
   #key = crypto.getRandomValues(new Uint32Array(4)).join("-");
-  /** @type {string | null} The server's name for the upload. */
-  #id = null;
+  /** @type {Metadata | undefined} */
+  #metadata;
+  #sample = 0;
   #failures = 0;
   /** @type {number | null} The offset of the last piece that got no response. */
   #unansweredOffset = null;
 
-  /** @param {Parcel} parcel */
-  constructor(parcel) {
-    const { file, metadata } = parcel;
+  /** @param {Server} server @param {Parcel} parcel @param {Started} [started] is from an earlier page. */
+  constructor(server, parcel, started) {
+    this.#server = server;
     this.#parcel = parcel;
-    this.#storageKey = `${STORAGE_PREFIX}${JSON.stringify([metadata, file.size, file.lastModified])}`;
+    this.started = started;
   }
 
   /**
@@ -152,30 +154,29 @@ export class Transfer {
    * @param {AbortSignal} signal
    */
   async send(onProgress, onWaiting, signal) {
-    this.#id ??= withStorage((storage) => storage.getItem(this.#storageKey));
+    const { file, metadata, directories, isUnreadable } = this.#parcel;
+    if (isUnreadable) throw new Error("This cannot be read on this device.");
+    this.#sample = await readSample(file);
+    if (this.started && this.started.sample !== this.#sample) {
+      await discard(this.#server, this.started); // What has arrived is from another file.
+      this.started = undefined;
+    }
+    this.#metadata ??= directories?.nameByID(metadata) ?? metadata;
     for (;;) {
       const tus = await loadLibrary();
       signal.throwIfAborted();
       const failure = tus ? await this.#attempt(tus, onProgress, signal) : { status: 0 };
-      if (!failure) return this.#forget();
+      if (!failure) return;
       signal.throwIfAborted();
       const tooLarge = this.#pieceTooLarge(failure);
       if (tooLarge && shrinkPieces(tooLarge)) continue;
-      const hasExpired = failure.status === 404 && this.#id !== null;
-      if (hasExpired) this.#id = null;
+      const hasExpired = failure.status === 404 && this.started;
+      if (hasExpired) this.started = undefined;
       else if (!isTemporary(failure)) throw new Error(failure.message);
       else onWaiting(failure.message);
-      await checkReadable(this.#parcel.file);
+      await readSample(file);
       await pause(RETRY_MS[Math.min(this.#failures++, RETRY_MS.length - 1)], signal);
     }
-  }
-
-  /** discard frees what the server has received. If that fails, it expires. */
-  async discard() {
-    if (!this.#id) return;
-    this.#forget();
-    const headers = { ...this.#parcel.headers, "Tus-Resumable": "1.0.0" };
-    await fetch(this.#parcel.endpoint + this.#id, { method: "DELETE", headers }).catch(() => {});
   }
 
   /**
@@ -194,16 +195,6 @@ export class Transfer {
     return isLostAgain ? piece : undefined;
   }
 
-  #forget() {
-    withStorage((storage) => storage.removeItem(this.#storageKey));
-  }
-
-  /** @param {string} id */
-  #remember(id) {
-    this.#id = id;
-    if (this.#parcel.file.size >= REMEMBERED_BYTES) withStorage((storage) => storage.setItem(this.#storageKey, id));
-  }
-
   /**
    * @param {Tus} tus
    * @param {(sent: number) => void} onProgress
@@ -211,8 +202,8 @@ export class Transfer {
    * @returns {Promise<Failure | null>}
    */
   #attempt(tus, onProgress, signal) {
-    const { file, headers, metadata } = this.#parcel;
-    const endpoint = new URL(this.#parcel.endpoint, location.href).href;
+    const { file, metadata, directories } = this.#parcel;
+    const endpoint = new URL(this.#server.endpoint, location.href).href;
     const chunkSize = pieceBytes;
     /** @type {Piece | undefined} */
     let piece;
@@ -228,13 +219,16 @@ export class Transfer {
       }
       const upload = new tus.Upload(file, {
         // Given both, the library would start over whenever a proxy reports that the daemon is away.
-        ...(this.#id ? { uploadUrl: endpoint + this.#id } : { endpoint }),
-        headers,
-        metadata: { ...metadata, modified: String(file.lastModified), key: this.#key },
+        ...(this.started ? { uploadUrl: endpoint + this.started.id } : { endpoint }),
+        headers: this.#server.headers,
+        metadata: { ...this.#metadata, modified: String(file.lastModified), key: this.#key },
         chunkSize,
         retryDelays: null,
         storeFingerprintForResuming: false,
-        onUploadUrlAvailable: () => this.#remember(String(upload.url).slice(endpoint.length)),
+        onUploadUrlAvailable: () => {
+          this.started = { id: String(upload.url).slice(endpoint.length), sample: this.#sample };
+          directories?.learn(metadata);
+        },
         onBeforeRequest: (request) => {
           if (request.getMethod() !== "PATCH") return;
           const offset = Number(request.getHeader("Upload-Offset"));
@@ -243,8 +237,6 @@ export class Transfer {
         onProgress: (sent) => {
           clearTimeout(watchdog);
           watchdog = setTimeout(interrupt, STALL_MS);
-          // A later page must not take this upload's receipt for a new one: the file may be deleted by then.
-          if (sent === file.size) this.#forget();
           onProgress(sent);
         },
         onChunkComplete: () => (this.#failures = 0),

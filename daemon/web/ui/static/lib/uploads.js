@@ -1,24 +1,32 @@
-// The queue of uploads, for the app and for the page of an upload link. It lasts as long as the page.
+// The queue of uploads, for the app and for the page of an upload link. A later page lists what was left unfinished.
 import { bytes, count } from "./format.js";
 import { Store } from "./hooks.js";
-import { Transfer } from "./transfer.js";
+import { looksLike, Shelf, uploadOf } from "./interrupted.js";
+import { discard, offsetOf, Transfer } from "./transfer.js";
 
 // A browser has six connections to a site, and browsing needs some.
 const AT_ONCE = 3;
 const REDRAW_MS = 100;
 
 /**
- * @typedef {object} Job
+ * @typedef {object} Progress
  * @property {number} id
- * @property {string} name
- * @property {number} size
  * @property {number} sent
- * @property {"queued" | "sending" | "waiting" | "saved" | "failed"} state
+ * @property {"interrupted" | "queued" | "sending" | "waiting" | "saved" | "failed"} state
  * @property {string} [problem] Why it waits or has failed.
- * @property {Transfer} transfer
+ * @property {Transfer} [transfer] An interrupted job has none, until its file is chosen again.
  * @property {AbortController} cancellation
+ *
+ * @typedef {import("./interrupted.js").Unfinished & Progress} Job
+ * @typedef {import("./transfer.js").Parcel} Parcel
  */
 
+/** @type {import("./transfer.js").Server} */
+let server;
+/** @type {Shelf | undefined} */
+let shelf;
+/** The jobs and their names on the server when they were last put on the shelf. */
+let shelved = "";
 /** @type {Job[]} */
 let jobs = [];
 let lastID = 0;
@@ -28,7 +36,64 @@ let isRedrawDue = false;
 export const uploads = new Store(jobs);
 
 /** @param {Job} job */
-const isUnfinished = (job) => job.state !== "saved" && job.state !== "failed";
+const isUnfinished = (job) => ["queued", "sending", "waiting"].includes(job.state);
+
+/** @param {Job} job */
+const isInterrupted = (job) => job.state === "interrupted";
+
+/** @param {Job} job */
+const startOf = (job) => (job.transfer ?? job).started;
+
+/** @param {import("./interrupted.js").Unfinished} upload @returns {Job} */
+const newJob = (upload) => ({
+  ...upload,
+  id: ++lastID,
+  sent: 0,
+  state: "interrupted",
+  cancellation: new AbortController(),
+});
+
+/**
+ * connect says where uploads go, and lists those that earlier pages have left unfinished there. It cancels the
+ * uploads to any previous server.
+ * @param {import("./transfer.js").Server} to
+ */
+export async function connect(to) {
+  remove(jobs);
+  shelve();
+  server = to;
+  const mine = (shelf = new Shelf(JSON.stringify([location.pathname, to])));
+  const left = (await mine.takeOver()).map(newJob);
+  if (shelf !== mine) return mine.keep(left);
+  jobs.push(...left);
+  shelve();
+  for (const job of left) {
+    if (!job.started) continue;
+    job.sent = await offsetOf(to, job.started);
+    // Only the answer was lost. Its receipt must not pass for a later upload, because the file may be deleted by then.
+    if (job.sent === job.size && job.size > 0) jobs = jobs.filter((other) => other !== job);
+  }
+  publish();
+}
+
+/** shelve stores the jobs that a later page could continue. */
+function shelve() {
+  const kept = jobs.filter((job) => (job.state === "failed" ? startOf(job) : job.state !== "saved"));
+  const state = kept.map((job) => `${job.id} ${startOf(job)?.id}`).join();
+  if (state === shelved) return;
+  shelved = state;
+  const files = kept.filter((job) => !job.name.endsWith("/"));
+  shelf?.keep(
+    files.map((job) => ({
+      name: job.name,
+      size: job.size,
+      modified: job.modified,
+      metadata: job.metadata,
+      started: startOf(job),
+    })),
+  );
+}
+addEventListener("pagehide", shelve);
 
 /**
  * Once the server has all of a file, it is too late to cancel.
@@ -41,6 +106,7 @@ function publish() {
   isRedrawDue = true;
   setTimeout(() => {
     isRedrawDue = false;
+    shelve();
     uploads.set([...jobs]);
   }, REDRAW_MS);
 }
@@ -54,21 +120,43 @@ function update(job, changes) {
   publish();
 }
 
-/** @param {(import("./transfer.js").Parcel & {name: string})[]} parcels */
+/** @param {Job} job @param {Parcel} parcel */
+const queue = (job, parcel) => update(job, { state: "queued", transfer: new Transfer(server, parcel, job.started) });
+
+/**
+ * enqueue starts uploads. One that repeats an interrupted upload continues that.
+ * @param {Parcel[]} parcels
+ */
 export function enqueue(parcels) {
   if (jobs.every((job) => job.state === "saved")) jobs = [];
+  const interrupted = new Map(jobs.filter(isInterrupted).map((job) => [JSON.stringify(job.metadata), job]));
   for (const parcel of parcels) {
-    jobs.push({
-      id: ++lastID,
-      name: parcel.name,
-      size: parcel.file.size,
-      sent: 0,
-      state: "queued",
-      transfer: new Transfer(parcel),
-      cancellation: new AbortController(),
-    });
+    const { name, file, metadata } = parcel;
+    let job = interrupted.get(JSON.stringify(metadata));
+    if (!job || !isInterrupted(job) || !looksLike(job, file)) {
+      job = newJob({ name, size: file.size, modified: file.lastModified, metadata });
+      jobs.push(job);
+    }
+    queue(job, parcel);
   }
   advance();
+}
+
+/**
+ * resume continues the interrupted uploads whose files the user has chosen again. It returns what to say if none was.
+ * @param {import("./chosen.js").Chosen[]} chosen
+ */
+export function resume(chosen) {
+  const waiting = jobs.filter(isInterrupted);
+  for (const again of chosen) {
+    const job = uploadOf(again, waiting);
+    if (job && isInterrupted(job)) queue(job, { ...again, metadata: job.metadata });
+  }
+  advance();
+  const isInVain = chosen.length > 0 && waiting.every(isInterrupted);
+  return isInVain
+    ? "That is not the same file, or it has changed since. Choose the one that is listed, or discard it."
+    : "";
 }
 
 /** retry continues the uploads that have failed. */
@@ -84,7 +172,7 @@ export function retry() {
 export function remove(chosen) {
   for (const job of chosen) {
     job.cancellation.abort();
-    if (job.state !== "saved") job.transfer.discard();
+    if (job.state !== "saved") discard(server, startOf(job));
   }
   jobs = jobs.filter((job) => !job.cancellation.signal.aborted);
   publish();
@@ -105,7 +193,7 @@ async function run(job) {
   running++;
   job.state = "sending";
   try {
-    await job.transfer.send(
+    await job.transfer?.send(
       (sent) => update(job, { state: "sending", sent }),
       (problem) => update(job, { state: "waiting", problem }),
       job.cancellation.signal,
@@ -142,6 +230,7 @@ document.addEventListener("visibilitychange", holdPage);
  */
 export function describe(job) {
   if (job.state === "failed") return job.problem ?? "";
+  if (isInterrupted(job)) return `Interrupted at ${bytes(job.sent)} of ${bytes(job.size)}`;
   if (job.state === "waiting") return job.problem ?? "The connection was lost. This continues when it is back.";
   if (isSaving(job)) return "Saving…";
   return job.state === "sending" ? `${bytes(job.sent)} of ${bytes(job.size)}` : bytes(job.size);
@@ -156,18 +245,23 @@ export function summarize(all) {
   const unfinished = all.filter(isUnfinished);
   const failed = all.filter((job) => job.state === "failed");
   const saved = all.filter((job) => job.state === "saved");
+  const interrupted = all.filter(isInterrupted);
   const counted = [...unfinished, ...saved];
   /** @param {Job[]} some */
   const files = (some) => count(some.filter((job) => !job.name.endsWith("/")).length, "file");
   const headline = unfinished.length > 0 ? `Uploading ${files(unfinished)}` : `Uploaded ${files(saved)}`;
   const failures = `${count(failed.length, "upload")} failed`;
+  const interruptions = `${count(interrupted.length, "upload")} ${interrupted.length === 1 ? "was" : "were"} interrupted`;
   return {
-    headline: [counted.length > 0 && headline, failed.length > 0 && failures].filter(Boolean).join(", and "),
+    headline: [counted.length > 0 && headline, failed.length > 0 && failures, interrupted.length > 0 && interruptions]
+      .filter(Boolean)
+      .join(", and "),
     isBusy: unfinished.length > 0,
     hasFailures: failed.length > 0,
+    hasInterrupted: interrupted.length > 0,
     sent: counted.reduce((sum, job) => sum + job.sent, 0),
     size: counted.reduce((sum, job) => sum + job.size, 0),
-    shown: all.length > SHOWN ? [...failed, ...counted].slice(0, SHOWN) : all,
+    shown: all.length > SHOWN ? [...failed, ...unfinished, ...interrupted, ...saved].slice(0, SHOWN) : all,
     hidden: Math.max(0, all.length - SHOWN),
   };
 }

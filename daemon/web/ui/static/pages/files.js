@@ -120,7 +120,7 @@ function useDirectory({ folder, path, query }) {
 export function Files(props) {
   const directory = useDirectory(props);
   const { path, pages, isPast, notHere, selection } = directory;
-  const place = { folder: props.folder.name, path };
+  const place = { folder: props.folder.name, id: directory.id, path };
   const { NotHereNotice, PurgeOption } = admin.value ?? {};
   if (pages.wasDeleted) return html`<${DeletedDirectory} ...${directory} />`;
   return html`${isPast && html`<${PastNotice} ...${directory} />`}
@@ -201,7 +201,7 @@ function Toolbar(directory) {
     folder.links && { label: "Make a link", icon: "link", action: () => link(directory) },
   ];
   const additions = html`<div class="inline additions">
-    <${UploadButton} class="primary" folder=${folder.name} path=${path} />
+    <${UploadButton} class="primary" folder=${folder.name} id=${id} path=${path} />
     <${Menu} subject="New" items=${creations({ folder: folder.name, id, path })}><${Icon} name="plus" />New<//>
   </div>`;
   return html`<header class="toolbar ${directory.view === "grid" ? "compact" : ""}">
