@@ -1,5 +1,5 @@
 // Package drivetest runs one machine in the test's process, and uses its files API and WebDAV as browsers and apps do.
-// It listens only on loopback, and starts in well under a second.
+// It listens only on loopback.
 package drivetest
 
 import (
@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -95,7 +96,7 @@ func (s *Server) Restart() {
 // Settle waits until the machine's changes are committed and on its disk.
 func (s *Server) Settle() {
 	s.t.Helper()
-	_, err := api.OpWait.Call(s.t.Context(), s.API, api.WaitRequest{})
+	_, err := api.OpWait.Call(s.t.Context(), s.API, api.WaitRequest{Timeout: time.Minute})
 	s.must(err)
 }
 
