@@ -102,6 +102,7 @@ const ActionMixed = "mixed"
 
 // RecentChange is the last change of one file, or a burst: many changes of one kind that one machine made
 // without a pause. The Path of a burst is the directory that has all of them. Action can also be "recover".
+// A move between two folders that the client may read is one change, which has Move.
 type RecentChange struct {
 	Folder string `json:"folder"`
 	LogVersion

@@ -41,15 +41,21 @@ const (
 // Recent handles api.OpRecent.
 func (l *Library) Recent(ctx context.Context, r api.RecentRequest) (api.RecentResult, error) {
 	res := api.RecentResult{Items: []api.RecentChange{}}
+	var moves recentMoves
 	err := l.current.eachHead(r.Folder, r.Folders, func(h *folderHead) error {
 		q := recentQuery{
 			folderHead: h, limit: api.FindLimit(r.Limit),
 			open: map[burstKey]*burst{}, seenEntries: map[entry.ID]bool{}, seenPaths: map[id.Path]bool{},
 		}
 		part, err := q.run(ctx)
+		if err != nil {
+			return err
+		}
+		part.Items, err = moves.take(h, part.Items)
 		res.Merge(part, r.Limit)
 		return err
 	})
+	res.Merge(moves.all(), r.Limit)
 	return res, err
 }
 
@@ -58,6 +64,7 @@ func (l *Library) Recent(ctx context.Context, r api.RecentRequest) (api.RecentRe
 type burstKey struct {
 	author id.Node
 	action string
+	move   command.Move
 }
 
 type burst struct {
@@ -281,7 +288,7 @@ func (q *recentQuery) countFiles(c countable) error {
 // addUnexamined counts the changes of c, as part of the large burst that follows it if there is one.
 func (q *recentQuery) addUnexamined(c meta.Commit) {
 	b := q.growing
-	isSameImport := b.continuesWith(c) && b.count > maxListed && b.newest.Node == c.Node
+	isSameImport := b.continuesWith(c) && b.count > maxListed && b.newest.Node == c.Node && b.newest.Move == c.Move
 	if !isSameImport {
 		b = q.extend(c, api.ActionMixed)
 	}
@@ -294,7 +301,7 @@ func (q *recentQuery) addUnexamined(c meta.Commit) {
 
 // extend returns the burst to which a change of c belongs.
 func (q *recentQuery) extend(c meta.Commit, action string) *burst {
-	key := burstKey{c.Node, action}
+	key := burstKey{c.Node, action, c.Move}
 	b := q.open[key]
 	if !b.continuesWith(c) {
 		b = &burst{action: action, newest: c, files: map[entry.ID]bool{}}

@@ -5,7 +5,7 @@ import { useLoad } from "../lib/hooks.js";
 import { loadPage } from "../lib/listing.js";
 import { baseName, itemOf, parentOf, pathOf, target } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
-import { canRestore, useChange } from "../lib/session.js";
+import { canRestore, titleOf, useChange } from "../lib/session.js";
 import { html, useEffect } from "../lib/view.js";
 import { Button, openDialog, withdrawOlderUndo } from "./actions.js";
 import { Card, Empty, Loaded, Warning } from "./basic.js";
@@ -35,6 +35,7 @@ export function Recent() {
   /** @param {Api.RecentChange} change */
   function row(change) {
     const key = [change.folder, change.revision, change.action, change.path].join("/");
+    if (change.move) return html`<${Move} key=${key} change=${change} move=${change.move} />`;
     if (!change.count) return html`<${Change} key=${key} change=${change} />`;
     return html`<${Burst} key=${key} change=${change} />`;
   }
@@ -71,6 +72,30 @@ function Change({ change }) {
     facts=${[`${whatHappened(change)} by ${authorOf(change)}`, briefTime(change.saved ?? change.time)]}
   >
     <${Undo} change=${change} path=${pathOf(change)} subject=${nameOf(path)} />
+  <//>`;
+}
+
+/** @param {{change: Api.RecentChange, move: Api.FolderMove}} props */
+function Move({ change, move }) {
+  const path = pathOf(change, change.current_path ? "current_path" : "path");
+  const subject = change.count ? `${change.estimate ? "about " : ""}${count(change.count, "file")}` : nameOf(path);
+  const directory = change.count ? path : parentOf(path);
+  const showsArrival = change.folder === move.to;
+  const ask = () =>
+    openDialog(UndoDialog, { folder: change.folder, rev: change.revision, name: `the move of ${subject}` });
+  return html`<${FileRow}
+    icon=${change.count ? "copy" : iconOf(change)}
+    tone="info"
+    title=${`Moved ${subject} ${move.back ? "back to" : "to"} ${titleOf(move.to)}`}
+    href=${folderURL(move.to, "files", showsArrival ? directory : "")}
+    place=${`From ${titleOf(move.from)}`}
+    facts=${[`Moved by ${authorOf(change)}`, briefTime(change.saved ?? change.time)]}
+  >
+    ${
+      canRestore(move.from) &&
+      canRestore(move.to) &&
+      html`<${Button} class="quiet" aria-label="Undo the move of ${subject}" action=${ask}>Undo<//>`
+    }
   <//>`;
 }
 

@@ -1,12 +1,12 @@
 // Taking back one revision while keeping the later ones.
 import { call } from "../lib/api.js";
-import { count, number, revisionName } from "../lib/format.js";
+import { capitalize, count, number, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { isInDoubt } from "../lib/keys.js";
 import { skipReasons } from "../lib/outcome.js";
 import { display, pathOf, revision, targetOf } from "../lib/path.js";
 import { sizeOf } from "../lib/plan.js";
-import { admin, everywhere, refresh } from "../lib/session.js";
+import { admin, everywhere, refresh, titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { ActionBadge, Loaded, Warning } from "./basic.js";
@@ -31,6 +31,7 @@ export const plannedChange = (change) =>
   html`<li>
     <${ActionBadge} action=${change.action} edited=${change.edited} names=${actions} />
     <span>
+      ${change.folder && html`<span class="muted">${titleOf(change.folder)} / </span>`}
       ${change.from && html`<span class="muted">${display(pathOf(change, "from"))} → </span>`}
       ${display(pathOf(change))}${change.kind === "directory" && "/"}
       ${change.why && html`<span class="muted"> (${skipReasons[change.why]})</span>`}
@@ -49,7 +50,11 @@ export function firstShown(items, limit) {
 
 /** @param {Api.UndoResult} result @param {Api.RollbackChange[]} items @param {number} [files] in the revision */
 function summary(result, items, files = 0) {
-  const { changes, skipped, tally } = result;
+  const { changes, skipped, tally, move } = result;
+  if (changes > 0 && move) {
+    const words = `This moves ${sizeOf(tally)} from ${titleOf(move.from)} ${move.back ? "back to" : "to"} ${titleOf(move.to)}.`;
+    return result.notice ? `${words} ${capitalize(result.notice)}.` : words;
+  }
   const untouched = files - tally.files;
   const rest = untouched > 0 ? ` It leaves the other ${number(untouched)} alone.` : "";
   if (changes > 0) return `This changes ${sizeOf(tally)} ${everywhere()}.${rest} Later changes are kept.`;
@@ -76,9 +81,10 @@ function describe({ result, items }, files) {
 
 /**
  * report announces a result, and offers to take it back in turn.
- * @param {string} folder @param {Api.UndoResult} result @param {string} [name]
+ * @param {Api.UndoResult} result @param {string} [name]
  */
-function report(folder, result, name) {
+function report(result, name) {
+  const { folder } = result;
   if (!result.revision) return notify("Nothing was undone, because the files have changed since the preview");
   const revisions = [result.first_undone ?? 0, result.undone].filter(Boolean);
   const parts = [
@@ -108,7 +114,7 @@ export function UndoDialog({ folder, rev, id, path = "", name, files }) {
   async function commit() {
     try {
       const done = await call("undo", request);
-      report(folder, done.result, name);
+      report(done.result, name);
     } catch (error) {
       if (!isInDoubt(error)) preview.reload();
       throw error;

@@ -10,6 +10,7 @@ export const skipReasons = {
   purged: "its earlier content was purged",
   pruned: "its earlier version was pruned",
   untracked: "this revision only started or stopped syncing it",
+  only_copy: "it cannot come back in the other folder",
   owner_only: "it, or something in it such as a symlink, can be changed only on the owner's computers",
 };
 

@@ -9,7 +9,7 @@ import { useLoad, usePages } from "../lib/hooks.js";
 import { display, pathOf, revision, target } from "../lib/path.js";
 import { sizeOf } from "../lib/plan.js";
 import { folderURL, navigate } from "../lib/router.js";
-import { admin, canRestore, useChange } from "../lib/session.js";
+import { admin, canRestore, titleOf, useChange } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 
 const SAMPLE_SIZE = 3;
@@ -27,7 +27,8 @@ const origins = {
 const previous = (commit) => (commit.queued ? (commit.previous ?? 0) : commit.revision - 1);
 
 /** @param {Api.LogCommit} commit */
-function originOf({ origin = "", target }) {
+function originOf({ origin = "", target, move }) {
+  if (move) return `Moved ${move.back ? "back " : ""}from ${titleOf(move.from)} to ${titleOf(move.to)}`;
   if (origin === "rollback") return target ? `Restored from ${revisionName(target)}` : "Restored";
   if (origin === "undo") return target ? `Undo of ${revisionName(target)}` : "Undo";
   return origins[origin];
