@@ -13,9 +13,9 @@ func TestMoveOutOfAReadOnlyFolderLeavesNoCopy(t *testing.T) {
 	pc.want(201, "PUT", "docs/a.txt", "text")
 	token := f.addBrowser("samira", "phone")
 	move := func() httpAnswer {
-		const request = `{"from_folder":"docs","from":"a.txt","folder":"samira","path":"a.txt"}`
+		const request = `{"action":"move","folder":"docs","items":[{"path":"a.txt"}],"to":{"folder":"samira"}}`
 		authorize := func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+token) }
-		return f.send("POST", "/api/v1/move", request, authorize, "Content-Type: application/json")
+		return f.send("POST", "/api/v1/arrange", request, authorize, "Content-Type: application/json")
 	}
 
 	f.setPerson(api.PersonSetRequest{Folders: []api.DeviceFolder{{Name: "docs"}}})
@@ -33,7 +33,6 @@ func TestMoveOutOfAReadOnlyFolderLeavesNoCopy(t *testing.T) {
 	pc.want(200, "HEAD", "a.txt", "")
 }
 
-// A move relies on this, because the original may change while it is copied.
 func TestBrowserRemovesOnlyTheVersionThatItHasSeen(t *testing.T) {
 	f := newAppFixture(t)
 	pc := f.addApp("samira", "pc")
