@@ -204,10 +204,13 @@ func (c *Client) send(method, url, body string, prepare func(*http.Request)) (st
 	return response.StatusCode, string(data), err
 }
 
-// DAV makes a WebDAV request for a path below /dav/. Headers have the form "Key: value".
+// DAV makes a WebDAV request for a path below /dav/, unless the path starts with a slash. Headers have the form "Key: value".
 func (c *Client) DAV(method, path, body string, headers ...string) (status int, answer string) {
 	c.server.t.Helper()
-	status, answer, err := c.send(method, c.server.site+"/dav/"+path, body, func(r *http.Request) {
+	if !strings.HasPrefix(path, "/") {
+		path = "/dav/" + path
+	}
+	status, answer, err := c.send(method, c.server.site+path, body, func(r *http.Request) {
 		r.SetBasicAuth(c.user, c.token)
 		for _, header := range headers {
 			key, value, _ := strings.Cut(header, ": ")
