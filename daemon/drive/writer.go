@@ -149,6 +149,7 @@ func (w *Writer) ChangeWith(
 	})
 }
 
+// readCommitted calls fn with committed history as shares see it, which is without what is withdrawn.
 func (w *Writer) readCommitted(fn func(*meta.View) error) error {
 	v := meta.SharedState{StateMachine: w.opts.Machine}.View()
 	defer v.Close()
