@@ -40,7 +40,8 @@ func newHousehold(t *testing.T) household {
 func (w *world) step(by Share, move command.Move, ops ...op) {
 	w.t.Helper()
 	if by.Guest.IsZero() {
-		w.must(w.do(nodeA, command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: w.changes(ops...), Move: move}))
+		cmd := command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: w.changes(ops...), Move: move}
+		w.must(w.do(nodeA, cmd))
 		return
 	}
 	cmd := w.saveCmd(by, w.guestChanges(ops...))

@@ -12,27 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/web/access"
-	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
-	"github.com/lockstep-sync/lockstep/meta/command"
-	"github.com/lockstep-sync/lockstep/meta/entry"
 )
-
-// moveStep commits one step of a move into or out of docs, as c.
-func (c sessionUser) moveStep(step command.MoveStep, edit func(*pathedit.Editor)) uint64 {
-	c.t.Helper()
-	share := c.files().Share()
-	v := c.n.machine.View()
-	editor := pathedit.New(v.In(share.Folder).Entries(), fmt.Sprint(step))
-	edit(editor)
-	changes := editor.Changes()
-	c.must(v.Close())
-	c.propose(command.GuestCommitCmd{
-		Share: share.ID, Guest: share.Guest, Save: [16]byte{byte(step)}, Changes: changes,
-		Move: command.Move{ID: command.MoveID{1}, Step: step, Other: id.Folder{1}},
-	})
-	return uint64(c.lastCommit().Revision)
-}
 
 // answerTo returns all that s answers to a request with the given fields. Those that op lacks are left out.
 func (f *accessFixture) answerTo(s api.Service, op *api.Operation, fields map[string]any) (string, error) {
@@ -57,14 +37,17 @@ func TestNoOperationShowsWhatIsWithdrawn(t *testing.T) {
 	samira := sessionUser{f.accessFixture, f.sessionOf(f.addBrowser("samira", "phone"))}
 	kim := sessionUser{f.accessFixture, f.sessionOf(f.addBrowser("kim", "tablet"))}
 	const text = "for my eyes only"
-	original := saveOf("original", text)
-	original.Folder = "samira"
-	stored, err := api.OpDriveChange.Call(f.ctx, samira, original, strings.NewReader(text))
-	f.must(err)
-	arrived := samira.moveStep(command.MoveArrive, func(e *pathedit.Editor) {
-		content := entry.Content{Size: stored.Size, Hash: stored.Hash, Manifest: stored.Manifest}
-		e.Put("pub/diary/diary.jpg", entry.Entry{Kind: entry.File, Content: content})
+	original := saveOf("diary/diary.jpg", text)
+	for _, change := range []api.DriveChange{changeOf(api.DriveMakeDirectory, "", "diary"), original} {
+		change.Folder = "samira"
+		_, err := api.OpDriveChange.Call(f.ctx, samira, change, strings.NewReader(text))
+		f.must(err)
+	}
+	moved, err := api.OpDriveArrange.Call(f.ctx, samira, api.ArrangeRequest{
+		Action: api.ArrangeMove, Folder: "samira", Items: []api.ArrangeItem{{Path: "diary"}}, To: docs("pub"),
 	})
+	f.must(err)
+	arrived := uint64(f.lastCommit().Revision)
 	file := kim.stat("pub/diary/diary.jpg")
 	kim.wantRead(file, text)
 	pinned := f.link("pub", api.ShareLinkRequest{Rev: number(arrived)})
@@ -72,7 +55,10 @@ func TestNoOperationShowsWhatIsWithdrawn(t *testing.T) {
 	_, err = api.OpShareLink.Call(f.ctx, kim, api.ShareLinkRequest{Target: docs("pub/diary")})
 	f.must(err)
 	between := kim.does(saveOf("later", "x"), "x").Revision
-	withdrawn := samira.moveStep(command.MoveWithdraw, func(e *pathedit.Editor) { e.Remove("pub/diary") })
+	undo := api.UndoRequest{Target: api.Target{Folder: moved.Folder}, Rev: new(number(moved.Revision))}
+	_, err = api.OpUndo.Call(f.ctx, samira, undo, dropItem)
+	f.must(err)
+	withdrawn := uint64(f.lastCommit().Revision)
 
 	// No request has the name, so no answer may.
 	var requests []map[string]any
@@ -80,9 +66,9 @@ func TestNoOperationShowsWhatIsWithdrawn(t *testing.T) {
 		for _, target := range []api.Target{docs(""), docs("pub"), {Folder: "docs", Entry: file.ID}} {
 			for _, deleted := range []bool{false, true} {
 				requests = append(requests, map[string]any{
-					"folder": "docs", "target": target, "path": target.Rel, "rev": rev, "file": file, "length": 100, "query": "iary",
+					"folder": "docs", "target": target, "path": target.Rel, "rev": rev, "file": file,
+					"length": 100, "query": "iary", "entry": file.ID, "number": 1,
 					"want": api.PhotoThumbnail, "deleted": deleted, "recursive": true, "all": true, "sample": 5, "dry_run": true,
-					"entry": file.ID, "number": 1,
 				})
 			}
 		}
