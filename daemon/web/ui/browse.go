@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxListingBytes limits the memory for sorting a listing. It is enough for about 250,000 short names.
-	maxListingBytes = 72 << 20
+	// maxListingBytes limits the memory for sorting a listing. It is enough for about 220,000 short names.
+	maxListingBytes = 60 << 20
 	// maxCheapEntries is the size up to which a page may ask for a listing again after each change.
 	maxCheapEntries = 10_000
 	// listingLifetime is how long a large listing is remembered for its other pages.
