@@ -124,13 +124,13 @@ func (s *sight) conflictProblem() ([]Problem, error) {
 	if err != nil {
 		return nil, err
 	}
-	authors := fmt.Sprintf("%s and %s both changed", titles.Of(d.WinnerNode), titles.Of(d.LoserNode))
+	authors := fmt.Sprintf("by both %s and %s", titles.Of(d.WinnerNode), titles.Of(d.LoserNode))
 	if d.WinnerNode == d.LoserNode {
-		authors = titles.Of(d.WinnerNode) + " saved two versions of"
+		authors = "twice at once by " + titles.Of(d.WinnerNode)
 	}
 	problem := Problem{
-		Message: fmt.Sprintf("%s “%s” in %s. Both versions are kept.",
-			authors, api.InertPath(id.Path(d.Path)), cmp.Or(s.access.title, s.access.folder)),
+		Message: fmt.Sprintf("“%s” in %s was changed %s. Both versions are kept.",
+			api.InertPath(id.Path(d.Path)), cmp.Or(s.access.title, s.access.folder), authors),
 		Hint:     "Compare them, and merge them or choose one.",
 		Conflict: d.ID,
 	}

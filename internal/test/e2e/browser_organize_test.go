@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -189,18 +190,17 @@ func TestBrowserEditText(t *testing.T) {
 		a.click("Save")
 		a.see("Someone else changed list.txt")
 		a.inspect("edit-conflict")
+		copyName := a.call(`() => document.querySelector(".card [role=alert] p").innerText.match(/“(.*)”/)[1]`)
+		a.expect(copyName, "\ufefffrom the browser")
+		a.expect("list.txt", "from the disk")
+		if conflicts := a.run("conflicts"); !strings.Contains(conflicts, "list.txt") {
+			a.t.Errorf("the open conflicts are %q", conflicts)
+		}
 
+		// The first page does not hide a problem.
 		a.click("Lockstep")
-		a.see("both changed “budget.csv”")
-		a.inspect("device-conflict")
-		a.click("Compare them")
-		a.see("from the phone")
-		a.see("from the disk")
-		a.inspect("device-compare")
-		a.click("Keep the version from phone")
-		a.see("No conflicts")
-		a.run("wait")
-		waitContent(a.t, a.ctx, treePath(a.node, "budget.csv"), "from the phone")
+		a.see("1 conflict is open")
+		a.seeNo("not saved yet")
 	})
 }
 
@@ -237,15 +237,17 @@ func TestBrowserDeviceResolvesAConflict(t *testing.T) {
 		a.run("wait")
 		a.click("Save")
 		a.see("Someone else changed budget.csv")
-		copyName := a.call(`() => document.querySelector(".card [role=alert] p").innerText.match(/budget.*csv/)[0]`)
 
 		a.click("Lockstep")
-		a.see("changed in two places")
+		a.see("“budget.csv” in docs was changed by both a and phone")
 		a.inspect("device-conflict")
-		a.click("Find the files")
-		a.see("1 result")
-		a.click(copyName)
+		a.click("Compare them")
 		a.see("from the phone")
-		a.seeNo("changed in two places")
+		a.see("from the disk")
+		a.inspect("device-compare")
+		a.click("Keep the version from phone")
+		a.see("No conflicts")
+		a.run("wait")
+		waitContent(a.t, a.ctx, treePath(a.node, "budget.csv"), "from the phone")
 	})
 }

@@ -29,12 +29,13 @@ function describe({ result, items }) {
 export function RestoreSetAsideDialog({ folder, path, rev }) {
   const request = { target: target(folder, path), rev: revision(rev) };
   const preview = useLoad((signal) => call("undo", { ...request, dry_run: true }, signal));
-  const name = display(baseName(path));
+  const restored = preview.data?.items.find((item) => item.kind !== "directory");
+  const restoredPath = restored ? pathOf(restored) : path; // History keeps a conflict's version under another name.
+  const name = display(baseName(restoredPath));
   async function commit() {
-    const restored = preview.data?.items.find((item) => item.kind !== "directory");
     try {
       const { result } = await call("undo", request);
-      reportRestored(`Restored ${name}`, folder, { path: restored ? pathOf(restored) : path }, result);
+      reportRestored(`Restored ${name}`, folder, { path: restoredPath }, result);
     } catch (error) {
       if (!isInDoubt(error)) preview.reload();
       throw error;

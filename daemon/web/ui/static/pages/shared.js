@@ -29,7 +29,9 @@ export function Shared() {
 
 /** @param {{files: File[], folders: string[]}} props */
 function Destination({ files, folders }) {
-  const [place, setPlace] = useState({ folder: folders[0], path: "" });
+  const [place, setPlace] = useState(
+    /** @type {import("../lib/uploadplan.js").Place} */ ({ folder: folders[0], path: "" }),
+  );
   // The sender must not choose a directory, or hide a file.
   const chosen = files.map((file) => ({ file, name: baseName(file.name).replace(/^(?=\.|$)/, "_") }));
   const start = () => upload(place, chosen, () => location.replace(folderURL(place.folder, "files", place.path)));
@@ -43,7 +45,7 @@ function Destination({ files, folders }) {
   const directories = html`<${DirectoryPicker}
     folder=${place.folder}
     value=${place.path}
-    onValue=${(/** @type {string} */ path) => setPlace({ ...place, path })}
+    onValue=${(/** @type {string} */ path, /** @type {string | undefined} */ id) => setPlace({ ...place, id, path })}
   />`;
   return html`<${Form} submit="Upload to ${nameOf(place)}" action=${start} buttons=${cancel}>
     <p>Choose where to put ${count(files.length, "file")}. If you have not just shared anything, cancel.</p>
