@@ -107,7 +107,7 @@ func compress(dst, data []byte) ([]byte, bool) {
 	if len(data) < minCompress {
 		return dst, false
 	}
-	if len(data) < 2*sampleBytes && LooksIncompressible(data) {
+	if len(data) <= 2*sampleBytes && LooksIncompressible(data) {
 		return dst, false
 	}
 	out := encoder().EncodeAll(data, dst)

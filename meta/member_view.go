@@ -14,7 +14,9 @@ import (
 type MemberView struct{ d reader }
 
 // All returns the members, sorted by ID.
-func (v MemberView) All() (out []command.NodeRecord, err error) {
+func (v MemberView) All() ([]command.NodeRecord, error) { return rememberAll(v.d, keyNode, v.readAll) }
+
+func (v MemberView) readAll() (out []command.NodeRecord, err error) {
 	err = v.d.prefix([]byte{keyNode}, func(_, b []byte) error {
 		r, err := decodeNode(b)
 		out = append(out, r)
@@ -25,18 +27,15 @@ func (v MemberView) All() (out []command.NodeRecord, err error) {
 
 // Get returns the record of node n and reports whether n is a member.
 func (v MemberView) Get(n id.Node) (command.NodeRecord, bool, error) {
-	b, ok, err := v.d.r.Get(nodeKey(keyNode, n))
-	if err != nil || !ok {
-		return command.NodeRecord{}, false, err
-	}
-	r, err := decodeNode(b)
-	return r, err == nil, err
-}
-
-// Has is Get without the record, and costs less.
-func (v MemberView) Has(n id.Node) (bool, error) {
-	_, ok, err := remember(v.d, nodeKey(keyNode, n), func() (command.NodeRecord, bool, error) { return v.Get(n) })
-	return ok, err
+	key := nodeKey(keyNode, n)
+	return remember(v.d, key, func() (command.NodeRecord, bool, error) {
+		b, ok, err := v.d.r.Get(key)
+		if err != nil || !ok {
+			return command.NodeRecord{}, false, err
+		}
+		r, err := decodeNode(b)
+		return r, err == nil, err
+	})
 }
 
 // Lost returns the members that were removed by a recovery and have not rejoined.

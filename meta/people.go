@@ -84,7 +84,7 @@ func (v ShareView) FoldersOf(person command.ShareID) ([]Share, error) {
 // OwnerOf returns the person whose own folder f is, unless that person was removed.
 func (v ShareView) OwnerOf(f id.Folder) (person command.ShareID, ok bool, _ error) {
 	// No row leads from a folder to its person. This reads all shares, but only once after each change to a record.
-	owners, _, err := remember(v.d, []byte{keyShare}, func() (map[id.Folder]command.ShareID, bool, error) {
+	owners, _, err := remember(v.d, []byte{keyShare, 'o'}, func() (map[id.Folder]command.ShareID, bool, error) {
 		all, err := v.records()
 		owners := make(map[id.Folder]command.ShareID)
 		for _, s := range all {

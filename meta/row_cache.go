@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/internal/kv"
@@ -84,6 +85,16 @@ func rememberRow[T any](d reader, key []byte) (T, error) {
 		return row, ok, err
 	})
 	return row, err
+}
+
+// rememberAll is remember for the list of all rows of one kind. The caller may modify the list, but not what its
+// elements refer to.
+func rememberAll[T any](d reader, kind byte, read func() ([]T, error)) ([]T, error) {
+	all, _, err := remember(d, []byte{kind}, func() ([]T, bool, error) {
+		all, err := read()
+		return all, true, err
+	})
+	return slices.Clone(all), err
 }
 
 // acquireToWrite returns the database for a change that does not come from the log. Views have no cache from then on,

@@ -43,7 +43,9 @@ func (v ShareView) All() ([]Share, error) {
 }
 
 // records returns all shares, without Used.
-func (v ShareView) records() (out []Share, err error) {
+func (v ShareView) records() ([]Share, error) { return rememberAll(v.d, keyShare, v.readRecords) }
+
+func (v ShareView) readRecords() (out []Share, err error) {
 	standings := make(map[command.ShareID]standing)
 	err = v.d.prefix([]byte{keyShare}, func(key, b []byte) error {
 		i, err := wire.GetFixed[command.ShareID](key[1:])

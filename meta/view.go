@@ -3,6 +3,7 @@ package meta
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -91,7 +92,15 @@ func (v *View) Cluster() (ClusterInfo, error) {
 // Folders returns all folders, including removed ones, sorted by ID.
 func (v *View) Folders() ([]Folder, error) { return v.d.folders() }
 
-func (d reader) folders() (out []Folder, err error) {
+func (d reader) folders() ([]Folder, error) {
+	all, err := rememberAll(d, keyFolder, d.readFolders)
+	for i := range all {
+		all[i].Options = maps.Clone(all[i].Options)
+	}
+	return all, err
+}
+
+func (d reader) readFolders() (out []Folder, err error) {
 	err = d.prefix([]byte{keyFolder}, func(k, b []byte) error {
 		if len(k) != 17 {
 			return fmt.Errorf("%w: folder key %x", ErrCorrupt, k)

@@ -139,7 +139,7 @@ var (
 // CheckInformed fails if this machine could have missed the revocation of a share, and so must not serve anyone. That
 // is the case if it has been removed from the cluster, or has been cut off from the others for too long.
 func (s *Server) CheckInformed(v *meta.View) error {
-	isMember, err := v.Members().Has(s.opts.Members.Self())
+	_, isMember, err := v.Members().Get(s.opts.Members.Self())
 	if err != nil {
 		return err
 	}
