@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/history/author"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -27,7 +28,9 @@ func newFixture(t testing.TB) *fixture {
 		Machine: h.Machine, Local: h.Local, Members: h.Members, Folders: h.Folders, Quorum: localQuorum{},
 	})
 	t.Cleanup(reading.Close)
-	proposer := propose.New(propose.Options{Self: h.Self, Local: h.Local, Machine: h.Machine})
+	proposer := propose.New(propose.Options{
+		Self: h.Self, Local: h.Local, Machine: h.Machine, Level: func() level.Level { return level.Latest },
+	})
 	service := New(Options{
 		Views: reading.Views(), Resolve: h.Folders.Resolve, NodeName: h.Members.NameInHistory,
 		Authors: author.NewSource(proposer, nil, localQuorum{}), Quorum: localQuorum{}, Checker: allRestorable{},
