@@ -30,11 +30,15 @@ func (m *moveUndo) commitStep(
 	}
 	changed := first.changes
 	m.noteRevision(in, first.revision)
-	onlyPlans := m.request.DryRun || isRepeat || m.isRepeat
+	if isRepeat && in.folder.ID == m.named.Folder {
+		m.res.Previous = first.previous
+	}
+	isRepeat = isRepeat || m.isRepeat
+	onlyPlans := m.request.DryRun || isRepeat
 	for previous := math.MaxInt; remaining == nil; {
 		err := m.read(in, func(u undoSelector) error {
 			plan := in.planStep(u, changes)
-			if previous == math.MaxInt && !isRepeat && !m.isRepeat {
+			if previous == math.MaxInt && !isRepeat {
 				changed = plan.describe()
 				m.res.Warning = cmp.Or(m.res.Warning, plan.warning())
 			}
@@ -43,8 +47,11 @@ func (m *moveUndo) commitStep(
 				previous = len(plan.steps)
 				return m.commitPart(ctx, in, u, move, plan)
 			}
-			if !m.request.DryRun {
-				for _, step := range plan.steps {
+			for _, step := range plan.steps {
+				switch {
+				case isRepeat: // The first request has taken this step, and someone has reversed it since.
+					plan.left[step.id] = true
+				case !m.request.DryRun:
 					plan.skip(step, api.SkipChanged)
 				}
 			}

@@ -82,7 +82,7 @@ func TestUndoOfAMoveMakesTheFilesPrivateAgain(t *testing.T) {
 
 		m.undo(m.mover, undone.Folder, undone.Revision, "")
 		late := m.undo(m.mover, m.moved.Folder, m.moved.Revision, "k")
-		if late.Revision != undone.Revision || late.Changes != undone.Changes {
+		if late.Previous != undone.Previous || late.Revision != undone.Revision || late.Changes != undone.Changes || late.Skipped != 0 {
 			m.Errorf("a repeat gets %+v, want %+v", late, undone)
 		}
 		m.wantOwnFiles("")
