@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -168,6 +169,11 @@ func (s *reader) saveOf(v *meta.View, c meta.Commit) (save api.Save) {
 		save.Carrier = s.source.nodeName(c.Carrier)
 	}
 	return save
+}
+
+// AuthorTitle returns what pages call an author with a plain name, such as "Sam (Work PC)" for sam.work-pc.
+func AuthorTitle(v *meta.View, author id.Node, name string) string {
+	return cmp.Or(personAndDevice(v, author), machineTitle(v, name), name)
 }
 
 // machineTitle returns api.Save.NodeTitle. It goes by the name, which a machine keeps when it gets a new key.

@@ -84,7 +84,7 @@ func TestPeopleResolveConflicts(t *testing.T) {
 			samira.makeConflict(kim, name, commonText, samirasText, kimsText)
 			var session struct{ Problems []struct{ Message string } }
 			kim.answer(&session, "session", `{}`)
-			banner := "“" + name + "” in docs was changed by both samira on phone and kim on phone"
+			banner := "“" + name + "” in docs was changed by both samira (phone) and kim (phone)"
 			if len(session.Problems) != 1 || !strings.HasPrefix(session.Problems[0].Message, banner) {
 				t.Errorf("%s: the problems are %+v", name, session.Problems)
 			}

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/drive"
+	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/history/conflicts"
 	"github.com/lockstep-sync/lockstep/internal/diff3"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -76,7 +76,7 @@ func (o conflictOperations) show(_ context.Context, r api.ConflictRequest) (d ap
 	return d, err
 }
 
-// titlesOf returns what people call the authors with the given names, such as "Sam on Work PC" for sam.work-pc.
+// titlesOf returns what pages call the authors with the given names.
 func (s *sight) titlesOf(authors ...string) (spelling.Titles, error) {
 	names, err := s.view.NodeNames()
 	if err != nil {
@@ -85,29 +85,10 @@ func (s *sight) titlesOf(authors ...string) (spelling.Titles, error) {
 	titles := spelling.Titles{}
 	for node, name := range names {
 		if slices.Contains(authors, name) {
-			if titles[name], err = s.titleOf(node, name); err != nil {
-				return nil, err
-			}
+			titles[name] = history.AuthorTitle(s.view, node, name)
 		}
 	}
 	return titles, nil
-}
-
-func (s *sight) titleOf(author id.Node, name string) (string, error) {
-	share, isShare, err := s.view.Shares().OfAuthor(author)
-	if err != nil {
-		return "", err
-	}
-	if !isShare {
-		written, err := s.view.Members().Titles()
-		return cmp.Or(spelling.MachineTitle(name, written[name]), name), err
-	}
-	if !share.Kind.IsCredential() {
-		return name, nil
-	}
-	person, _, err := s.view.Shares().Get(share.Person)
-	device := spelling.Shown(strings.TrimPrefix(share.Name, person.Name+"."), share.Label)
-	return spelling.Shown(person.Name, person.Label) + " on " + device, err
 }
 
 // conflictProblem describes the oldest of a folder's open conflicts, if it has any.

@@ -124,7 +124,7 @@ func TestBrowserPersonLooksAfterThemselves(t *testing.T) {
 	pc.mustChange(fmt.Sprintf(edit, "from the PC", base))
 	phone.mustChange(fmt.Sprintf(edit, "from the phone", base))
 	phone.goTo("Home")
-	phone.see("“list.txt” in Sam was changed by both Sam on Work PC and Sam on ")
+	phone.see("“list.txt” in Sam was changed by both Sam (Work PC) and Sam (phone)")
 	phone.click("Compare them", "Edit and merge")
 	phone.fill("Merged text", "from both")
 	phone.click("Save and resolve")
@@ -146,6 +146,7 @@ func TestBrowserPersonLooksAfterThemselves(t *testing.T) {
 	phone.see("This puts it back as list.txt")
 	phone.click("Restore")
 	phone.see("Restored list.txt")
+	phone.goTo("Home")
 
 	// The PC deletes most of her files. Only she hears of it.
 	pc.mustChange(`{"folder": "sam", "action": "mkdir", "path": "photos"}`)
