@@ -322,6 +322,9 @@ components:
         vanished:
           format: int64
           type: integer
+        waiting:
+          type: boolean
+          x-omitempty: true
       type: object
     AudienceRequest:
       additionalProperties: false
@@ -2237,6 +2240,19 @@ components:
           type: string
           x-omitempty: true
       type: object
+    FolderMove:
+      additionalProperties: false
+      properties:
+        back:
+          type: boolean
+          x-omitempty: true
+        from:
+          type: string
+        id:
+          type: string
+        to:
+          type: string
+      type: object
     FolderMoveRequest:
       additionalProperties: false
       properties:
@@ -3664,6 +3680,9 @@ components:
           type: string
         message:
           type: string
+        move:
+          $ref: "#/components/schemas/FolderMove"
+          x-omitempty: true
         node:
           type: string
         node_title:
@@ -3804,6 +3823,9 @@ components:
           type: string
         mode:
           type: string
+        move:
+          $ref: "#/components/schemas/FolderMove"
+          x-omitempty: true
         mtime:
           format: date-time
           type:
@@ -4008,57 +4030,6 @@ components:
         unsaved_dir:
           type: string
           x-omitempty: true
-      type: object
-    MoveRequest:
-      additionalProperties: false
-      properties:
-        folder:
-          type: string
-        from:
-          description: A file.
-          oneOf:
-            - type: string
-            - description: A path that is not valid UTF-8.
-              properties:
-                b64:
-                  contentEncoding: base64
-                  type: string
-              required:
-                - b64
-              type: object
-        from_folder:
-          type: string
-        path:
-          description: It must be free, and its directory must exist.
-          oneOf:
-            - type: string
-            - description: A path that is not valid UTF-8.
-              properties:
-                b64:
-                  contentEncoding: base64
-                  type: string
-              required:
-                - b64
-              type: object
-      required:
-        - from_folder
-        - from
-        - folder
-        - path
-      type: object
-    MoveResponse:
-      additionalProperties: false
-      properties:
-        copy:
-          description: The revision of folder. Undo it only once the original is back.
-          format: int64
-          minimum: 0
-          type: integer
-        removal:
-          description: The revision of from_folder. Undo it first.
-          format: int64
-          minimum: 0
-          type: integer
       type: object
     NodeRemoveRequest:
       additionalProperties: false
@@ -5283,6 +5254,9 @@ components:
           type: string
         mode:
           type: string
+        move:
+          $ref: "#/components/schemas/FolderMove"
+          x-omitempty: true
         mtime:
           format: date-time
           type:
@@ -6000,6 +5974,9 @@ components:
           type: string
         edited:
           type: boolean
+          x-omitempty: true
+        folder:
+          type: string
           x-omitempty: true
         from:
           type: string
@@ -6926,6 +6903,9 @@ components:
           type: string
         message:
           type: string
+        move:
+          $ref: "#/components/schemas/FolderMove"
+          x-omitempty: true
         node:
           type: string
         node_title:
@@ -7734,6 +7714,9 @@ components:
           type: string
         local:
           type: boolean
+          x-omitempty: true
+        move:
+          $ref: "#/components/schemas/FolderMove"
           x-omitempty: true
         node:
           type: string
@@ -9282,29 +9265,6 @@ paths:
       security:
         - {}
       summary: Exchange a one-time code, or a login's name and password, for a token
-  /api/v1/move:
-    post:
-      operationId: move
-      requestBody:
-        content:
-          application/json:
-            schema:
-              $ref: "#/components/schemas/MoveRequest"
-        required: true
-      responses:
-        "200":
-          content:
-            application/json:
-              schema:
-                $ref: "#/components/schemas/MoveResponse"
-          description: OK
-        default:
-          content:
-            application/json:
-              schema:
-                $ref: "#/components/schemas/Error"
-          description: Error
-      summary: Move a file to another folder
   /api/v1/node/rm:
     post:
       operationId: node-rm
