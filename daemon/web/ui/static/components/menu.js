@@ -8,16 +8,23 @@ import { Icon } from "./basic.js";
 
 /**
  * Menu's button shows its children, or else three dots. subject is what the actions apply to.
- * @param {{subject: string, items: MenuItems, class?: string, children?: unknown}} props
+ * @param {{subject: string, items: MenuItems, class?: string, disabled?: boolean, children?: unknown}} props
  */
-export function Menu({ subject, items, class: className, children }) {
+export function Menu({ subject, items, class: className, disabled, children }) {
   const button = useRef(/** @type {HTMLElement | null} */ (null));
   const [open, setOpen] = useState(false);
   const offered = items.filter(Boolean);
   if (offered.length === 0) return null;
   const look = children ? { class: className } : { class: "quiet more", "aria-label": `Actions for ${subject}` };
   const sheet = { subject, items: offered, anchor: button.current, onClose: () => setOpen(false) };
-  return html`<button type="button" ref=${button} aria-haspopup="dialog" onClick=${() => setOpen(true)} ...${look}>
+  return html`<button
+      type="button"
+      ref=${button}
+      aria-haspopup="dialog"
+      disabled=${disabled}
+      onClick=${() => setOpen(true)}
+      ...${look}
+    >
       ${children ?? html`<${Icon} name="ellipsis-vertical" />`}
     </button>
     ${open && html`<${Sheet} ...${sheet} />`}`;

@@ -200,9 +200,12 @@ function Toolbar(directory) {
     { label: "Download as zip", icon: "download", action: () => zip(directory) },
     folder.links && { label: "Make a link", icon: "link", action: () => link(directory) },
   ];
+  const isIdentified = path === "" || id !== undefined; // Until then, a rename could mislead what is created here.
   const additions = html`<div class="inline additions">
     <${UploadButton} class="primary" folder=${folder.name} id=${id} path=${path} />
-    <${Menu} subject="New" items=${creations({ folder: folder.name, id, path })}><${Icon} name="plus" />New<//>
+    <${Menu} subject="New" disabled=${!isIdentified} items=${creations({ folder: folder.name, id, path })}
+      ><${Icon} name="plus" />New<//
+    >
   </div>`;
   return html`<header class="toolbar ${directory.view === "grid" ? "compact" : ""}">
     <${Breadcrumbs} folder=${folder.name} path=${path} query=${query} />
