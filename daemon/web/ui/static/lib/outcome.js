@@ -34,7 +34,7 @@ const itemsWere = (n) => `${count(n, "item")} ${n === 1 ? "was" : "were"}`;
  * arranged says what became of a selection.
  * @param {{verb: string, place?: string}} words as in "moved" and "trip"
  * @param {{path: string}[]} items
- * @param {Pick<Api.ArrangeResult, "done" | "vanished" | "taken" | "stayed">[]} results
+ * @param {Pick<Api.ArrangeResult, "done" | "vanished" | "taken" | "stayed" | "waiting">[]} results
  */
 export function arranged({ verb, place }, items, results) {
   const done = sum(results.map((result) => result.done));
@@ -47,6 +47,7 @@ export function arranged({ verb, place }, items, results) {
     taken.length > 0 && `skipped ${subjectOf(taken)}, whose ${taken.length === 1 ? "name is" : "names are"} taken`,
     vanished > 0 && `${itemsWere(vanished)} already gone`,
     stayed > 0 && `${itemsWere(stayed)} changed meanwhile, and also stayed in the old place`,
+    results.some((result) => result.waiting) && "the originals stay until your other machines have confirmed the move",
   ]);
   return { text, isComplete: vanished + stayed === 0 };
 }
