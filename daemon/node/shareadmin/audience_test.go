@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
@@ -13,7 +14,7 @@ func TestAudienceHasTheSharesThatShowADirectory(t *testing.T) {
 	o := newOwner(t)
 	must(t, os.MkdirAll(filepath.Join(o.root, "trip", "old"), 0o755))
 	must(t, os.MkdirAll(filepath.Join(o.root, "inbox"), 0o755))
-	_, err := api.OpWait.Call(o.ctx, o.api, api.WaitRequest{})
+	_, err := api.OpWait.Call(o.ctx, o.api, api.WaitRequest{Timeout: time.Minute})
 	must(t, err)
 	expect := func(path api.RawPath, want api.DirectoryAudience) {
 		t.Helper()

@@ -14,10 +14,10 @@ import (
 func TestPublicRoutes(t *testing.T) {
 	const (
 		wantOpen    = "content/{ticket} login pair recall site zip/{ticket}"
-		wantGuarded = "alerts/dismiss browse change compare " +
+		wantGuarded = "alerts/dismiss arrange browse change compare " +
 			"conflicts conflicts/draft conflicts/merge conflicts/resolve conflicts/show " +
 			"connect/approve connect/show device/add device/rm devices " +
-			"find link log move photos/days photos/list qr recent remember rollback session " +
+			"find link log photos/days photos/list qr recent remember rollback session " +
 			"share/audience share/link share/rm share/set shares show " +
 			"sign-out taken thumbnail undelete undo upload-check uploads/ zip-link"
 	)

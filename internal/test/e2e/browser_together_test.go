@@ -106,26 +106,28 @@ func TestBrowserFollowsAnotherPersonsRenames(t *testing.T) {
 	sam.click("Create")
 	sam.see("Created maps")
 
+	sam.click("tickets.txt", "Versions", "Revision 1", "Restore")
+	sam.see("This changes 1 file")
+	alex.rename("Porto", "Faro")
+	sam.click("Restore")
+	sam.expect("Faro/tickets.txt", "Coach 4")
+	sam.click("Files", "Faro")
+
 	// A selection has what was renamed since, and drops what was deleted.
 	sam.click("Actions for tickets.txt", "Select", "Select plan.md", "Select old", "Delete selected")
-	alex.rename("Porto/tickets.txt", "Porto/seats.txt")
-	alex.remove("Porto/old")
+	alex.rename("Faro/tickets.txt", "Faro/seats.txt")
+	alex.remove("Faro/old")
 	sam.click("Delete")
 	sam.see("Deleted 2 items. 1 item was already gone")
-	sam.expectGone("Porto/seats.txt")
+	sam.expectGone("Faro/seats.txt")
 
-	sam.click("Deleted", "Select Porto/seats.txt", "Select Porto/plan.md", "Recover selected")
+	sam.click("Deleted", "Select Faro/seats.txt", "Select Faro/plan.md", "Recover selected")
 	sam.see("Recover 2 files?")
-	alex.rename("Porto", "Faro")
-	sam.click("Recover")
-	sam.expect("Faro/seats.txt", "Coach 5")
-	sam.expect("Faro/plan.md", "another plan")
-
-	sam.click("Files", "Faro", "seats.txt", "Versions", "Revision 1", "Restore")
-	sam.see("This changes 1 file")
 	alex.rename("Faro", "Braga")
-	sam.click("Restore")
+	sam.click("Recover")
 	sam.expect("Braga/seats.txt", "Coach 4")
+	sam.expect("Braga/plan.md", "another plan")
+
 	for _, former := range []string{"trip", "Lisbon", "Porto", "Faro"} {
 		sam.expectGone(former)
 	}
