@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -115,6 +116,13 @@ func (r Arrangement) check() error {
 	return nil
 }
 
+// digest tells a repeat from another request with the same key.
+func (r Arrangement) digest() id.Digest {
+	from, to := r.Source.Identity(), r.Destination.Identity()
+	text := fmt.Appendf(nil, "%q %q %q %q %q", r.Action, r.Items, r.To.Entry, r.To.Rel, r.IfTaken)
+	return id.Sum(slices.Concat(from.Folder[:], to.Folder[:], text))
+}
+
 func (r Arrangement) hasTarget() bool { return r.To != api.Target{} }
 
 func (r Arrangement) crossesFolders() bool {
@@ -166,10 +174,8 @@ func (a *Arranger) recall(r Arrangement, key command.Key) (rec record, isRepeat 
 		return rec, false, err
 	}
 	to := r.Destination.Identity()
-	if rec.Move != nil {
-		if rec.Move.From != r.Source.Identity() || rec.Move.To != to {
-			return rec, false, api.Usagef("the key belongs to another request")
-		}
+	if isRecorded && rec.Request != r.digest() {
+		return rec, false, api.Usagef("the key belongs to another request")
 	}
 	isRepeat = rec.Answer.Revision != 0
 	err = r.Destination.Look(func(s Scope) error {
@@ -196,7 +202,7 @@ func (a *Arranger) carryOut(ctx context.Context, r Arrangement, key command.Key)
 	if err := s.plan(ctx, a.writer); err != nil {
 		return record{}, err
 	}
-	rec := record{Key: key, Made: time.Now(), Answer: s.result, IsKept: r.Key != ""}
+	rec := record{Key: key, Request: r.digest(), Made: time.Now(), Answer: s.result, IsKept: r.Key != ""}
 	if len(s.changes) == 0 {
 		return rec, nil
 	}

@@ -179,6 +179,51 @@ func TestRepeatOfAnArrangementGetsTheFirstAnswer(t *testing.T) {
 	fx.expectNames(api.Rev{}, "", "a")
 }
 
+func TestAnotherArrangementWithAUsedKeyIsRefused(t *testing.T) {
+	fx := newArrangeFixture(t)
+	fx.Commit("put a 1", "put b 2", "dir to")
+	first := arrangeOf(api.ArrangeCopy, "docs", "docs/to", "a")
+	first.Key = "key"
+	fx.arrange(first)
+	for _, other := range []api.ArrangeRequest{
+		arrangeOf(api.ArrangeCopy, "docs", "docs/to", "b"),
+		arrangeOf(api.ArrangeCopy, "docs", "mine", "a"),
+		arrangeOf(api.ArrangeRemove, "docs", "", "a"),
+	} {
+		other.Key = first.Key
+		if got, err := fx.arranger.Arrange(t.Context(), other); err == nil {
+			t.Errorf("%+v is answered with %+v", other, got)
+		}
+	}
+	fx.expectNames(api.Rev{}, "to", "a")
+}
+
+// interrupted is a principal with a function that runs before each commit, and one that runs after it.
+type interrupted struct {
+	drive.Principal
+	before, after func()
+}
+
+func (p interrupted) Commit(ctx context.Context, b drive.Batch) (uint64, error) {
+	p.before()
+	defer p.after()
+	return p.Principal.Commit(ctx, b)
+}
+
+func TestOriginalStaysIfItsCopyGoesWhileTheDeletionWaits(t *testing.T) {
+	fx := newArrangeFixture(t)
+	fx.save("a", "text")
+	removeCopy := func() { fx.arrange(arrangeOf(api.ArrangeRemove, "docs", "", "a")) }
+	got, err := fx.arranger.ArrangeAs(t.Context(), drive.Arrangement{
+		ArrangeRequest: arrangeOf(api.ArrangeMove, "mine", "docs", "a"),
+		Source:         interrupted{fx.writer.OwnPrincipal(id.Folder{0xaa}), removeCopy, func() {}},
+		Destination:    interrupted{fx.writer.OwnPrincipal(fx.Folder), func() {}, func() { fx.ApplyQueued(1) }},
+	})
+	if names := fx.namesInMine(""); err != nil || names != "a" || got.Stayed != 1 {
+		t.Errorf("the source has %q, and the result is %+v, %v", names, got, err)
+	}
+}
+
 func TestUnavailableContentChangesNothing(t *testing.T) {
 	fx := newArrangeFixture(t)
 	fx.Commit("dir d")

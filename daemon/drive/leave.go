@@ -20,6 +20,9 @@ import (
 // arrivalTimeout limits how long a request waits for this machine's queue. Run then finishes the move.
 const arrivalTimeout = 10 * time.Second
 
+// errCopyGone stops the deletion of originals. Those that are left stay.
+var errCopyGone = errors.New("a copy has been removed since it was checked")
+
 // unfinishedMove is a move between folders whose originals have yet to leave.
 type unfinishedMove struct {
 	From, To Identity
@@ -89,23 +92,22 @@ func (a *Arranger) deleteOriginals(ctx context.Context, rec record, from, to Pri
 	if err != nil {
 		return 0, err
 	}
-	isMissing := make(map[entry.ID]bool)
-	findMissing := func(tree *history.Tree) {
-		for _, x := range originals {
-			if !maker.hasCopy(tree, x.Version) {
-				isMissing[x.ID] = true
+	isMissing, err := a.findMissing(maker, to, maker.deletions(originals))
+	if err != nil {
+		return 0, err
+	}
+	// A commit can wait for a long time. If an undo has withdrawn the copies meanwhile, the files would be in neither folder.
+	checkAgain := func(_ context.Context, deletions []entry.Change) (release func(), _ error) {
+		isMissingNow, err := a.findMissing(maker, to, deletions)
+		for i := range isMissingNow {
+			if !isMissing[i] { // A cache never had a copy.
+				return nil, errCopyGone
 			}
 		}
+		return func() {}, err
 	}
-	committed := route{folder: m.To.Folder, read: a.writer.readCommitted}
-	if err := committed.readTree(func(_ *meta.View, tree *history.Tree) error { findMissing(tree); return nil }); err != nil {
-		return 0, err
-	}
-	// The destination may have been removed, and this machine's queue may have an undo.
-	if err := to.Look(func(s Scope) error { findMissing(s.Tree); return nil }); err != nil {
-		return 0, err
-	}
-	if _, err := commitInParts(ctx, from, maker.deletions(m.leaving(originals, isMissing)), last, nil); err != nil {
+	_, err = commitInParts(ctx, from, maker.deletions(m.leaving(originals, isMissing)), last, checkAgain)
+	if err != nil && !errors.Is(err, errCopyGone) {
 		return 0, err
 	}
 	err = from.Look(func(s Scope) error {
@@ -113,6 +115,27 @@ func (a *Arranger) deleteOriginals(ctx context.Context, rec record, from, to Pri
 		return nil
 	})
 	return stayed, err
+}
+
+// findMissing returns the originals among deletions that lack a copy in the destination.
+func (a *Arranger) findMissing(maker changeMaker, to Principal, deletions []entry.Change) (map[entry.ID]bool, error) {
+	isMissing := make(map[entry.ID]bool)
+	findIn := func(tree *history.Tree) {
+		for _, c := range deletions {
+			if !maker.hasCopy(tree, entry.Version{ID: c.ID, Version: c.Base}) {
+				isMissing[c.ID] = true
+			}
+		}
+	}
+	committed := route{folder: to.Identity().Folder, read: a.writer.readCommitted}
+	if err := committed.readTree(func(_ *meta.View, tree *history.Tree) error { findIn(tree); return nil }); err != nil {
+		return nil, err
+	}
+	// The destination may have been removed, and this machine's queue may have an undo.
+	if err := to.Look(func(s Scope) error { findIn(s.Tree); return nil }); err != nil {
+		return nil, err
+	}
+	return isMissing, nil
 }
 
 // remaining returns the items that the source still has, with all that is in them now.

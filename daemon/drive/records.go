@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
@@ -28,8 +29,10 @@ const (
 
 // A record has what history cannot tell about a request to the Arranger. It is durable before the first commit.
 type record struct {
-	Key  command.Key
-	Made time.Time
+	Key command.Key
+	// Request is the result of Arrangement.digest.
+	Request id.Digest
+	Made    time.Time
 	// Answer has no Revision until the last commit in the destination is known to be made.
 	Answer api.ArrangeResult
 	// IsKept is false if the client has sent no key, and so cannot ask again.
