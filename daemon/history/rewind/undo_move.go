@@ -187,7 +187,30 @@ func (m *moveUndo) takeBack(ctx context.Context, move command.MoveID) error {
 	if _, err := m.commitStep(ctx, m.destination, m.step(move, command.MoveWithdraw), withdrawals); err != nil {
 		return err
 	}
+	if err := m.returnLate(ctx, move, departures); err != nil {
+		return err
+	}
 	return m.sayWhoHasCopies(move)
+}
+
+// returnLate returns the originals that have left since the departures were read, because the move was still under way.
+// Their arrivals may just have been withdrawn, so they would otherwise be in neither folder.
+func (m *moveUndo) returnLate(ctx context.Context, move command.MoveID, departures []pastChange) error {
+	isKnown := map[entry.ID]bool{}
+	for _, c := range departures {
+		isKnown[c.after.ID] = true
+	}
+	late, err := m.changesOf(m.source, move, command.MoveLeave)
+	late = slices.DeleteFunc(late, func(c pastChange) bool { return isKnown[c.after.ID] })
+	if err != nil || len(late) == 0 {
+		return err
+	}
+	withoutKey := *m.source.Service // The first step may have used up the key.
+	withoutKey.key = command.Key{}
+	source := m.source
+	source.Service = &withoutKey
+	_, err = m.commitStep(ctx, source, m.step(move, command.MoveReturn), late)
+	return err
 }
 
 // repeat takes back the undo of a move by making the move again. It does so under another ID, and so with new entries,

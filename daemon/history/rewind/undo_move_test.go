@@ -27,6 +27,8 @@ type moveFixture struct {
 	both *Service
 	// failIn is a folder whose commits fail.
 	failIn id.Folder
+	// beforeWithdrawal, if set, is called before each commit of that step.
+	beforeWithdrawal func()
 }
 
 // newMoveFixture returns docs with the files d/a and d/b, which have arrived in family in revisions 1 to 3.
@@ -52,6 +54,9 @@ func (f *moveFixture) actingIn(folder id.Folder) *Service {
 	commit := func(_ context.Context, _ command.Key, move command.Move, changes []entry.Change) (id.Revision, error) {
 		if folder == f.failIn {
 			return 0, errors.New("the machine has stopped")
+		}
+		if move.Step == command.MoveWithdraw && f.beforeWithdrawal != nil {
+			f.beforeWithdrawal()
 		}
 		return f.commitIn(folder, move, changes), nil
 	}
@@ -189,6 +194,16 @@ func TestInterruptedUndoOfAMoveIsFinishedByTheNext(t *testing.T) {
 	attempt(withdrawal, f.Folder, all, all)
 	attempt(withdrawal, id.Folder{}, "", all)
 	attempt(1, id.Folder{}, all, "")
+}
+
+func TestUndoReturnsOriginalsThatLeaveMeanwhile(t *testing.T) {
+	f := newMoveFixture(t)
+	f.leave("d/a")
+	f.beforeWithdrawal = func() { f.leave("d/b") }
+	if _, skipped, err := f.undoInFamily(1, false); err != nil || skipped != "" {
+		t.Errorf("left alone %q, %v", skipped, err)
+	}
+	f.want("d d/a d/b", "")
 }
 
 func TestUndoOfAQueuedMoveIsQueued(t *testing.T) {
