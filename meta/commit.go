@@ -37,6 +37,8 @@ type commit struct {
 	base *history.Tree
 	// tree is base plus the versions that have been spilled to the store.
 	tree *history.Tree
+	// proposed has the changes that the command asks for, including those without an effect.
+	proposed []entry.Change
 	// records holds the versions that have not been spilled, sorted by ID.
 	records   []history.Record
 	conflicts conflictTracker
@@ -125,6 +127,7 @@ func (c *commit) applyChanges(cmd command.CommitCmd) error {
 }
 
 func (c *commit) applyTransaction(cmd command.CommitCmd) error {
+	c.proposed = cmd.Changes
 	err := c.transact(cmd.Changes)
 	if errors.Is(err, rules.ErrStale) {
 		return refusalError(ReasonStale)
@@ -170,6 +173,7 @@ func (c *commit) merge(cmd command.CommitCmd) error {
 	}
 	c.conflicts.reported = result.Conflicts
 	c.conflicts.changes = cmd.Changes
+	c.proposed = cmd.Changes
 	return c.write(result)
 }
 
@@ -215,7 +219,7 @@ func (c *commit) write(result rules.Result) error {
 	for i, v := range result.Versions {
 		c.records[i] = history.Record{Version: v, Revision: c.header.Revision}
 	}
-	slices.SortFunc(c.records, func(a, b history.Record) int { return bytes.Compare(a.ID[:], b.ID[:]) })
+	c.sortRecords()
 	for _, x := range result.Conflicts {
 		if record := c.record(x.Copy); record != nil {
 			record.CopyOf = x.ID
@@ -232,6 +236,10 @@ func (c *commit) write(result rules.Result) error {
 		}
 	})
 	return c.conflicts.findAffected(c.records)
+}
+
+func (c *commit) sortRecords() {
+	slices.SortFunc(c.records, func(a, b history.Record) int { return bytes.Compare(a.ID[:], b.ID[:]) })
 }
 
 // record returns an entry's element of c.records, or nil.

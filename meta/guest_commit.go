@@ -163,6 +163,7 @@ func (g *guestSave) apply(proposed []entry.Change) error {
 	}
 	c.conflicts.reported = g.withoutRevivals(result.Conflicts, changes)
 	c.conflicts.changes = g.based
+	c.proposed = changes
 	g.markProtected(result.Versions)
 	return c.write(result)
 }

@@ -24,7 +24,8 @@ func Redo(tree *history.Tree, c Commit) []command.CommitCmd {
 		after := tree.Get(p)
 		before := tree.At(p.ID, p.Revision-1)
 		change := entry.Change{ID: p.ID, Version: after.Version.Version, Base: before.Version.Version, Saved: after.Saved}
-		if before.IsLive() {
+		deletesAgain := c.Move.Step == command.MoveWithdraw && before.State == entry.Deleted && !after.IsLive()
+		if before.IsLive() || deletesAgain {
 			change.Old = before.Entry
 		}
 		if after.IsLive() {

@@ -15,12 +15,12 @@ import (
 )
 
 // Whoever moves a private file to a shared folder by mistake, and undoes that, expects the file to be private again.
-// So a commit with command.MoveWithdraw withdraws the entries that it deletes, and shares no longer see those at any
-// revision. A hostile share can send such a commit too, so an entry is withdrawn only if all of these hold:
+// So a commit with command.MoveWithdraw withdraws the entries that it deletes, even if they are deleted already. Shares no
+// longer see those at any revision. A hostile share can send such a commit too, so all of these must hold for an entry:
 //
 //   - A commit with command.MoveArrive of the same move has created it. The author of that commit is the mover.
 //   - The mover or a machine withdraws it.
-//   - Nobody but the mover has changed it, and no version is pruned that could show otherwise.
+//   - Nobody but the mover has changed it, except to delete it, and no version is pruned that could show otherwise.
 //   - If it is a directory, all that has ever been in it is withdrawn. The rest would otherwise lose its path.
 
 // SharedState is a StateMachine whose views lack what is withdrawn. Whatever answers a share must read these.
@@ -79,12 +79,39 @@ func (c *commit) withdraw() error {
 			entries = append(entries, x.ID)
 		}
 	}
+	for _, change := range c.proposed {
+		head := c.base.At(change.ID, c.head)
+		deletesAgain := !change.New.Exists() && head.State == entry.Deleted && c.record(change.ID) == nil
+		if deletesAgain && !c.base.IsWithdrawn(&head) && w.isOnlyMovers(change.ID, undoer) {
+			entries = append(entries, change.ID)
+		}
+	}
 	entries = w.withoutNeededDirectories(entries)
+	w.deleteAgain(entries)
 	if err := w.countHidden(entries); err != nil {
 		return err
 	}
 	history.Withdraw(c.folder.ID, c.header.Revision, entries, c.t.set)
 	return nil
+}
+
+// deleteAgain gives another tombstone to those of the entries that were deleted before the commit. Without it, the
+// withdrawal could lack a revision, by which caches notice it and Redo repeats it.
+func (w *withdrawal) deleteAgain(entries []entry.ID) {
+	c := w.c
+	var tombstones []history.Record
+	for _, i := range entries {
+		if c.record(i) != nil {
+			continue
+		}
+		head := c.base.At(i, c.head)
+		x := history.Record{Version: head.Version, Revision: c.header.Revision, Purged: head.Purged}
+		x.Version.Version = c.derive("version", i)
+		tombstones = append(tombstones, x)
+	}
+	c.tree.Write(c.t.batch, tombstones, nil, func(_, _ entry.Version) {}) // The totals count only what is live.
+	c.records = append(c.records, tombstones...)
+	c.sortRecords()
 }
 
 func (w *withdrawal) principalOf(author id.Node) principal {
@@ -117,7 +144,8 @@ func (w *withdrawal) isOnlyMovers(i entry.ID, undoer principal) bool {
 		if x.Gap != 0 || w.budget < 0 {
 			return false
 		}
-		if newer.Revision != 0 && !setsOnlyDirTime(x.Version, newer.Version) {
+		isEdit := newer.State != entry.Deleted && !setsOnlyDirTime(x.Version, newer.Version)
+		if newer.Revision != 0 && isEdit {
 			editors[w.authorOf(newer.Revision).principal] = true
 		}
 		newer = x

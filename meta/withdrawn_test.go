@@ -155,6 +155,41 @@ func TestWithdrawalHidesOnlyTheMoversWork(t *testing.T) {
 	}
 }
 
+func TestWithdrawalOfWhatIsDeletedAlready(t *testing.T) {
+	t.Parallel()
+	w := newHousehold(t)
+	rejoined := w.restored()
+	w.step(w.sam, arriveStep, put("d/e/f", w.head(), file("one")), put("d/g", w.head(), file("two")))
+	deletions := w.saveCmd(w.sam, w.guestChanges(del("d", w.head()))).Changes
+	withdraw := func(by Share) Outcome {
+		cmd := w.saveCmd(by, deletions)
+		cmd.Move = withdrawStep
+		return w.do(nodeB, cmd)
+	}
+	w.must(w.save(w.kim, del("d/g", w.head())))
+	w.must(w.save(w.sam, del("d", w.head())))
+	w.equal("by another person", withdraw(w.kim).Kind, Unchanged)
+	w.wantShared("d e f g")
+
+	before := w.m.View()
+	defer before.Close()
+	rights := Rights{Share: w.sam, Paths: w.sam.Paths(), Shares: before.Shares()}
+	w.equal("the early check", rights.Check(before.In(w.folder).Entries(), deletions, 0), SaveRefusal{})
+	w.equal("by the mover", withdraw(w.samsPC).Kind, Accepted)
+	w.wantShared("")
+
+	v := w.m.View()
+	defer v.Close()
+	for r := id.Revision(1); r <= w.head().Revision; r++ {
+		c, _, err := v.In(w.folder).Commit(r)
+		w.ok(err)
+		for _, cmd := range Redo(v.In(w.folder).Entries(), c) {
+			rejoined.must(rejoined.do(nodeA, cmd))
+		}
+	}
+	rejoined.wantShared("")
+}
+
 func (w *world) deviceOf(s Share) command.ShareID {
 	v := w.m.View()
 	defer v.Close()
