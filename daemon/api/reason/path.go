@@ -121,7 +121,8 @@ var (
 	})
 	OwnerRefused = define("owner_refused", Message{
 		Text:   "the owner's machine has refused the change, which stays here and will be tried again",
-		Advice: "ask the folder's owner whether your quota is large enough",
+		Advice: "ask the folder's owner whether your quota is large enough; if the file was taken back by undoing a move, " +
+			"move your version out of the folder to keep it",
 	})
 	InLocalRepository = define("in_local_repository", Message{
 		Text:   "the owner's change was not applied, because it is inside a Git directory on this machine",
