@@ -99,7 +99,7 @@ func replaceUnrevivable(head *history.Tree, changes []entry.Change) {
 	newID := workspace.NewIDs()
 	replaced := map[entry.ID]entry.ID{}
 	for i, c := range changes {
-		if last := head.Head(c.ID); last.State == entry.Deleted && last.Mode == 0 {
+		if last := head.Head(c.ID); c.New.Exists() && last.State == entry.Deleted && last.Mode == 0 {
 			changes[i].ID = newID()
 			changes[i].Base = entry.VersionID{}
 			replaced[c.ID] = changes[i].ID

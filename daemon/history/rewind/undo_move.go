@@ -190,7 +190,7 @@ func (m *moveUndo) takeBack(ctx context.Context, move command.MoveID) error {
 	if err := m.returnLate(ctx, move, departures); err != nil {
 		return err
 	}
-	return m.sayWhoHasCopies(move)
+	return m.sayWhoHasCopies(move, arrivals, departures)
 }
 
 // returnLate returns the originals that have left since the departures were read, because the move was still under way.
@@ -376,7 +376,7 @@ func findOriginals(source *history.Tree, move command.MoveID, arrivals, known []
 }
 
 // sayWhoHasCopies warns of what a withdrawal cannot take back. It names no share, so any caller may hear it.
-func (m *moveUndo) sayWhoHasCopies(move command.MoveID) error {
+func (m *moveUndo) sayWhoHasCopies(move command.MoveID, arrivals, departures []pastChange) error {
 	f := m.destination.folder
 	if len(m.changed) == 0 || f.Person() != "" {
 		return nil
@@ -390,19 +390,28 @@ func (m *moveUndo) sayWhoHasCopies(move command.MoveID) error {
 	asShare := *m.destination.Service
 	asShare.views = asShare.views.ForShares()
 	shared := moveFolder{Service: &asShare, folder: f}
-	visible, err := m.changesOf(shared, move, command.MoveArrive)
-	if err != nil {
-		return err
+	// If the first version of an arrival is pruned, only its departure names it, and no step has deleted or reported it.
+	isPlanned := map[entry.ID]bool{}
+	for _, c := range departures {
+		isPlanned[move.ArrivalOf(c.after.ID)] = false
+	}
+	for _, c := range arrivals {
+		if c.after.IsLive() {
+			isPlanned[c.after.ID] = true
+		}
 	}
 	return m.read(shared, func(u undoSelector) error {
 		inHistory := 0
-		for _, c := range visible {
-			if c.after.IsLive() && c.after.Kind == entry.File && !u.tree.Head(c.after.ID).IsLive() {
+		for i, planned := range isPlanned {
+			head := u.tree.Head(i)
+			isReported := planned && head.IsLive()
+			if head.Kind == entry.File && !isReported {
 				inHistory++
 			}
 		}
 		if inHistory > 0 {
-			m.res.Notice += "; " + english.Plural(inHistory, "file stays", "files stay") + " among its deleted files"
+			m.res.Notice += "; " + english.Plural(inHistory, "file is", "files are") + " still in the history of " + title +
+				", for all who have that folder to see"
 		}
 		return nil
 	})

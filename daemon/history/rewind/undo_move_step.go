@@ -38,6 +38,9 @@ func (m *moveUndo) commitStep(
 	for previous := math.MaxInt; remaining == nil; {
 		err := m.read(in, func(u undoSelector) error {
 			plan := in.planStep(u, changes)
+			if move.Step == command.MoveWithdraw {
+				plan.deleteAgain(u.folderView, move, changes)
+			}
 			if previous == math.MaxInt && !isRepeat {
 				changed = plan.describe()
 				m.res.Warning = cmp.Or(m.res.Warning, plan.warning())
@@ -76,6 +79,23 @@ func (f moveFolder) planStep(u undoSelector, changes []pastChange) *undoPlan {
 		limits.limitUndo(plan)
 	}
 	return plan
+}
+
+// deleteAgain adds a deletion for each arrival that is deleted already, because only that takes it out of the deleted
+// files that shares see. It leaves alone what may be the last copy of its content.
+func (p *undoPlan) deleteAgain(folder *meta.FolderView, withdraw command.Move, arrivals []pastChange) {
+	for _, c := range arrivals {
+		head := p.tree.At(c.after.ID, ^id.Revision(0))
+		isDeletedAsItArrived := c.after.IsLive() && head.State == entry.Deleted && head.SameContent(c.after.Entry)
+		if !isDeletedAsItArrived || c.stays != "" || p.steps[head.ID] != nil {
+			continue
+		}
+		deletion, _, err := folder.Commit(head.Revision)
+		p.tree.Fail(err)
+		if deletion.Move != withdraw { // Otherwise the state machine has already withdrawn it, or has declined to.
+			p.steps[head.ID] = &undoStep{id: head.ID, now: head.Entry, source: c}
+		}
+	}
 }
 
 // report adds the paths of one folder to the lists. A path that was to change, and then had to stay, counts as skipped.

@@ -172,6 +172,47 @@ func TestUndoOfAMove(t *testing.T) {
 	}
 }
 
+func TestUndoOfAMoveWithdrawsWhatIsDeletedAlready(t *testing.T) {
+	remove := func(f *moveFixture, p id.Path) {
+		f.editIn(family, command.Move{}, func(e *pathedit.Editor) { e.Remove(p) })
+	}
+	for name, c := range map[string]struct {
+		prepare func(*moveFixture)
+		visible string
+	}{
+		"a file":      {func(f *moveFixture) { remove(f, "d/a") }, ""},
+		"a directory": {func(f *moveFixture) { remove(f, "d") }, ""},
+		"an edit":     {func(f *moveFixture) { f.put(family, "d/a"); remove(f, "d/a") }, "a d"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newMoveFixture(t)
+			f.leave("d")
+			c.prepare(f)
+			res, skipped, err := f.undoInFamily(2, false)
+			if err != nil || skipped != "" {
+				t.Fatalf("left alone %q, %v", skipped, err)
+			}
+			f.want("d d/a d/b", "")
+			v := meta.SharedState{StateMachine: f.Machine}.View()
+			defer v.Close()
+			var names []string
+			for x := range v.In(family).Entries().All() {
+				names = append(names, x.Name)
+			}
+			slices.Sort(names)
+			if got := strings.Join(slices.Compact(names), " "); got != c.visible {
+				t.Errorf("shares see %q, want %q", got, c.visible)
+			}
+			if strings.Contains(res.Notice, "1 file is still in the history of family") != (c.visible != "") {
+				t.Errorf("the notice is %q", res.Notice)
+			}
+			if again, _, err := f.undoInFamily(2, false); err != nil || again.Changes != 0 {
+				t.Errorf("another undo gives %+v, %v", again, err)
+			}
+		})
+	}
+}
+
 func TestInterruptedUndoOfAMoveIsFinishedByTheNext(t *testing.T) {
 	const all = "d d/a d/b"
 	f := newMoveFixture(t)
