@@ -120,7 +120,7 @@ var (
 		Advice: "ask the folder's owner to raise the quota",
 	})
 	OwnerRefused = define("owner_refused", Message{
-		Text:   "the owner's machine has refused the change, which stays here and will be tried again",
+		Text: "the owner's machine has refused the change, which stays here and will be tried again",
 		Advice: "ask the folder's owner whether your quota is large enough; if the file was taken back by undoing a move, " +
 			"move your version out of the folder to keep it",
 	})
