@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -315,8 +316,8 @@ func (u *undeletePlan) place(deletion revisions.Deletion) error {
 	if u.follows {
 		to = revisions.PlaceNow(u.tree, deletion.Last.ID, deletion.Until)
 	}
-	if from == u.target {
-		u.res.Path, u.res.PathB64 = api.EncodePath(string(to))
+	if place, hasMoved := movedTarget(u.target, from, to); hasMoved {
+		u.res.Path, u.res.PathB64 = api.EncodePath(string(place))
 	}
 	if u.limits != nil {
 		if u.limits.forbidsRestoring(from, value, deletion.Until) || u.limits.forbids(to, value) {
@@ -360,6 +361,15 @@ func (u *undeletePlan) place(deletion revisions.Deletion) error {
 	}
 	u.dirs[to] = &plannedDir{occupied: true} // it may once have been a directory
 	return u.create(to, from, value, deletion.Until)
+}
+
+// movedTarget returns where target is now, if that explains why the path from, which is within it, returns to another path.
+func movedTarget(target, from, to id.Path) (place id.Path, hasMoved bool) {
+	if target == "" || from == to {
+		return "", false
+	}
+	prefix, hasMoved := strings.CutSuffix(string(to), string(from[len(target):]))
+	return id.Path(prefix), hasMoved
 }
 
 // dir returns the state of p as a parent.

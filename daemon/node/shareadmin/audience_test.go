@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
