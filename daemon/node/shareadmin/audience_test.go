@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
