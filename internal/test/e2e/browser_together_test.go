@@ -106,9 +106,11 @@ func TestBrowserFollowsAnotherPersonsRenames(t *testing.T) {
 	sam.click("Create")
 	sam.see("Created maps")
 
-	sam.click("tickets.txt", "Versions", "Revision 1", "Restore")
-	sam.see("This changes 1 file")
+	sam.click("tickets.txt", "Versions", "Revision 1")
+	sam.see("Coach 4")
 	alex.rename("Porto", "Faro")
+	sam.click("Restore")
+	sam.see("This changes 1 file")
 	sam.click("Restore")
 	sam.expect("Faro/tickets.txt", "Coach 4")
 	sam.click("Files", "Faro")
