@@ -283,7 +283,7 @@ func newChangeMaker(key command.Key) changeMaker {
 }
 
 func derive(purpose string, from ...[]byte) [16]byte {
-	sum := id.Sum(slices.Concat([]byte("lockstep arrange "+purpose+" v1\x00"), slices.Concat(from...)))
+	sum := id.Sum(slices.Concat([]byte("lockstep-arrange-"+purpose+" v1\x00"), slices.Concat(from...)))
 	return [16]byte(sum[:])
 }
 

@@ -43,6 +43,19 @@ func FuzzDecodeCommand(f *testing.F) {
 	})
 }
 
+func FuzzParseMove(f *testing.F) {
+	f.Add(Move{ID: MoveID{1}, Step: MoveLeave, Other: id.Folder{2}}.Bytes())
+	f.Fuzz(func(t *testing.T, b []byte) {
+		m, err := ParseMove(b)
+		if err != nil {
+			return
+		}
+		if again, err := ParseMove(m.Bytes()); err != nil || again != m {
+			t.Fatalf("%+v became %+v: %v", m, again, err)
+		}
+	})
+}
+
 func FuzzBody(f *testing.F) {
 	for _, c := range goldenCommands() {
 		b, err := Encode(c)

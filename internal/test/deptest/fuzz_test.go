@@ -36,6 +36,7 @@ var notFuzzed = map[string]string{
 	"daemon/status/doctor.parseMountLine": "its input comes from the kernel",
 	"internal/bench.parseSockets":         "it reads the output of ss in the benchmark",
 	"daemon/folder/push/propose.Decode":   "it only wraps a decoder that package command fuzzes",
+	"internal/test/drivetest.Call":        "it reads the answers of a machine that a test has started",
 	"internal/failpoint.parseAction":      "a variable that only tests set",
 }
 
