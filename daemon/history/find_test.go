@@ -163,6 +163,17 @@ func TestRecentTellsARollbackFromAnEdit(t *testing.T) {
 	fx.wantRecent(api.RecentRequest{}, "recover notes")
 }
 
+func TestRecentRecognizesARecoveryInARenamedDirectory(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	fx.Commit("put d/a 1", "put d/b 2")
+	fx.Commit("del d/a", "del d/b")
+	fx.Commit("mv d e")
+	fx.Commit("put e/a 1")
+	fx.Commit("put e/b other")
+	fx.wantRecent(api.RecentRequest{Limit: 2}, "create e/b, recover e/a, more")
+}
+
 func TestRecentRecognizesAVersionThatAGuestSavesAgain(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t)

@@ -398,7 +398,14 @@ func (q *recentQuery) isRecovery(c meta.Commit, x meta.Version) bool {
 	if c.Origin.Restores() {
 		return true
 	}
-	// Phones, guests and offline machines recover a file by saving it again.
+	// Phones, guests and offline machines recover a file by saving it again. Its directory may have been renamed since
+	// the deletion, so look for its place there first. Only the path is left if the directory is a new one.
+	place := q.tree.At(x.ID, c.Revision).Location
+	former, left := q.tree.PreviousChild(place, c.Revision)
+	wasDeletedHere := left != 0 && left < c.Revision && q.tree.At(former, left).State == entry.Deleted
+	if wasDeletedHere && q.tree.At(former, left-1).SameContent(x.Entry) {
+		return true
+	}
 	previous, found, err := q.folder.At(x.Path, c.Revision-1)
 	if err != nil || !found {
 		return false
