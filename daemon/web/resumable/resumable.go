@@ -100,6 +100,9 @@ func refuse(status int, message string) *Refusal { return &Refusal{Status: statu
 
 var (
 	errBadPath   = refuse(http.StatusBadRequest, "This name or path cannot be used.")
+	errReserved  = refuse(http.StatusBadRequest, "Lockstep reserves the name "+id.ReservedName+" for itself. Rename it, and upload it again.")
+	errLongName  = refuse(http.StatusBadRequest, "This name is too long. Shorten it, and upload the file again.")
+	errLongPath  = refuse(http.StatusBadRequest, "This path is too long. Use shorter names, or fewer levels.")
 	errTooMany   = refuse(http.StatusTooManyRequests, "There are too many uploads at once.")
 	errStopping  = refuse(http.StatusServiceUnavailable, "The server is stopping.")
 	errNoSpace   = refuse(http.StatusInsufficientStorage, "The server does not have enough free space.")
@@ -123,6 +126,21 @@ func (d *Data) Name() string { return d.file.Name() }
 // Release takes the upload out of Store.Unfinished, for a commit that is about to charge it.
 func (d *Data) Release() { d.charged.Store(true) }
 
+// checkPath refuses a path that no file can have. It says why if the user can do something about that.
+func checkPath(p id.Path) error {
+	switch {
+	case id.IsReserved(p.First()):
+		return errReserved
+	case len(p.Base()) > id.MaxComponent:
+		return errLongName
+	case len(p) > id.MaxPath, strings.Count(string(p), "/") > maxDepth:
+		return errLongPath
+	case p.Check() != nil:
+		return errBadPath
+	}
+	return nil
+}
+
 // parseFile interprets a client's Upload-Metadata. The path is percent-encoded, because it can have any bytes.
 func parseFile(metadata map[string]string, size int64) (File, error) {
 	path, err := url.PathUnescape(metadata["path"])
@@ -133,8 +151,8 @@ func parseFile(metadata map[string]string, size int64) (File, error) {
 	if isDirectory && size != 0 {
 		return File{}, errBadPath
 	}
-	if id.Path(path).Check() != nil || strings.Count(path, "/") > maxDepth {
-		return File{}, errBadPath
+	if err := checkPath(id.Path(path)); err != nil {
+		return File{}, err
 	}
 	file := File{
 		Folder: metadata["folder"], In: metadata["in"], Path: id.Path(path), IsDirectory: isDirectory,

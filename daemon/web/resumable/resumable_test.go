@@ -288,3 +288,13 @@ func TestRightsAreCheckedWithinOneRequest(t *testing.T) {
 		t.Errorf("the refused upload has left %v, %v", left, err)
 	}
 }
+
+func TestRefusedPathsSayWhy(t *testing.T) {
+	for path, want := range map[string]error{
+		".lockstep": errReserved, ".lockstep/a": errReserved, strings.Repeat("a", 2000): errLongName, "a/../b": errBadPath,
+	} {
+		if _, err := parseFile(map[string]string{"path": path}, 1); !errors.Is(err, want) {
+			t.Errorf("%.20q: got %v, want %v", path, err, want)
+		}
+	}
+}

@@ -39,14 +39,14 @@ function Progress() {
   const [problem, setProblem] = useState("");
   /** @type {typeof send} */
   const onChosenAgain = (chosen) => setProblem(resume(chosen));
-  const { headline, isBusy, hasFailures, hasInterrupted, sent, size, shown, hidden } = summarize(useStore(uploads));
+  const { headline, isBusy, canRetry, hasInterrupted, sent, size, shown, hidden } = summarize(useStore(uploads));
   if (shown.length === 0) return null;
   return html`<div>
       <p class="note" role="status">${headline}</p>
       ${isBusy && html`<progress aria-label="Progress" value=${sent} max=${size || 1} />`}
       ${isBusy && html`<small>Keep this page open until all files have arrived.</small>`}
     </div>
-    ${hasFailures && html`<button type="button" class="button plain" onClick=${retry}>Try again</button>`}
+    ${canRetry && html`<button type="button" class="button plain" onClick=${retry}>Try again</button>`}
     ${hasInterrupted && problem && html`<p class="note bad" role="alert">${problem}</p>`}
     ${hasInterrupted && html`<${Picker} label="Choose again to continue" onChosen=${onChosenAgain} />`}
     <ul class="sent">

@@ -171,7 +171,7 @@ function Resume() {
 export function UploadTray() {
   const jobs = useStore(uploads);
   const [isOpen, setOpen] = useState(true);
-  const { headline, isBusy, hasFailures, hasInterrupted, sent, size, shown, hidden } = summarize(jobs);
+  const { headline, isBusy, hasFailures, canRetry, hasInterrupted, sent, size, shown, hidden } = summarize(jobs);
   const clear = () => remove(jobs.filter((job) => !isSaving(job)));
   useEffect(() => {
     if (isBusy || jobs.length === 0) return;
@@ -200,7 +200,7 @@ export function UploadTray() {
       </button>
     </header>
     ${isBusy && progress}${isOpen && list}
-    ${isOpen && hasFailures && html`<button class="again" onClick=${retry}>Try again</button>`}
+    ${isOpen && canRetry && html`<button class="again" onClick=${retry}>Try again</button>`}
     ${isOpen && hasInterrupted && html`<${Resume} />`}
   </section>`;
 }

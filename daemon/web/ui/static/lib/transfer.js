@@ -137,6 +137,8 @@ export class Transfer {
   #metadata;
   #sample = 0;
   #failures = 0;
+  /** The server has refused the file's name, so sending it again is of no use. */
+  isHopeless = false;
   /** @type {number | null} The offset of the last piece that got no response. */
   #unansweredOffset = null;
 
@@ -170,6 +172,7 @@ export class Transfer {
       signal.throwIfAborted();
       const tooLarge = this.#pieceTooLarge(failure);
       if (tooLarge && shrinkPieces(tooLarge)) continue;
+      this.isHopeless = failure.status === 400 && !this.started && !isTemporary(failure);
       const hasExpired = failure.status === 404 && this.started;
       if (hasExpired) this.started = undefined;
       else if (!isTemporary(failure)) throw new Error(failure.message);

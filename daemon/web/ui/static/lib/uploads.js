@@ -42,6 +42,9 @@ const isUnfinished = (job) => ["queued", "sending", "waiting"].includes(job.stat
 const isInterrupted = (job) => job.state === "interrupted";
 
 /** @param {Job} job */
+const isWorthRetrying = (job) => job.state === "failed" && !job.transfer?.isHopeless;
+
+/** @param {Job} job */
 const startOf = (job) => (job.transfer ?? job).started;
 
 /** @param {import("./interrupted.js").Unfinished} upload @returns {Job} */
@@ -161,7 +164,7 @@ export function resume(chosen) {
 
 /** retry continues the uploads that have failed. */
 export function retry() {
-  for (const job of jobs) if (job.state === "failed") job.state = "queued";
+  for (const job of jobs) if (isWorthRetrying(job)) job.state = "queued";
   advance();
 }
 
@@ -258,6 +261,7 @@ export function summarize(all) {
       .join(", and "),
     isBusy: unfinished.length > 0,
     hasFailures: failed.length > 0,
+    canRetry: failed.some(isWorthRetrying),
     hasInterrupted: interrupted.length > 0,
     sent: counted.reduce((sum, job) => sum + job.sent, 0),
     size: counted.reduce((sum, job) => sum + job.size, 0),
