@@ -25,9 +25,13 @@ export function OwnLinks({ folder }) {
 
 /** @param {{link: Api.Guest, changed: () => void}} props */
 export function LinkRow({ link, changed }) {
-  const { folder, name, label = name, path = "", upload_only, expires } = link;
+  const { folder, name, label = name, path = "", upload_only, expires, gone } = link;
   const place = display(pathOf(typeof path === "string" ? { path } : { path_b64: path.b64 }));
-  const facts = [place || folder, upload_only && "upload only", expires && `until ${dateTime(expires)}`];
+  const facts = [
+    place || (!gone && folder),
+    upload_only && "upload only",
+    !gone && expires && `until ${dateTime(expires)}`,
+  ];
   const revoke = () => openDialog(RevokeShareDialog, { folder, name, label: `the link ${label}`, changed });
   const isPaused = link.state === "suspended";
   const canResume = isPaused && Boolean(session.value?.person);
@@ -40,7 +44,9 @@ export function LinkRow({ link, changed }) {
     <span class="tile neutral"><${Icon} name="link" /></span>
     <div class="grow">
       <span class="title">${label}</span> ${isPaused && html`<${Badge} tone="warn" label="Paused" />`}
+      ${gone && html`<${Badge} tone="warn" label="Not working" />`}
       <p class="muted">${facts.filter(Boolean).join(" · ")}</p>
+      ${gone && html`<p>This link no longer works, because its file or folder has been deleted.</p>`}
     </div>
     <div class="inline">
       ${canResume && html`<${Button} aria-label="Resume ${label}" action=${resume}>Resume<//>`}

@@ -150,7 +150,7 @@ function PeopleCard({ people }) {
  * @param {Api.Guest} share
  */
 function placeOf({ path, revision, gone }) {
-  if (gone) return "Its file or folder has been deleted";
+  if (gone) return "No longer works, because its file or folder has been deleted";
   const name = path
     ? display(pathOf(typeof path === "string" ? { path } : { path_b64: path.b64 }))
     : "The whole folder";
