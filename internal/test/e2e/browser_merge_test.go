@@ -60,6 +60,7 @@ func TestBrowserMerge(t *testing.T) {
 	u.seeNo("Merge both edits")
 	u.click("Edit and merge")
 	u.see("Conflict markers remain")
+	u.see("delete those three marker lines")
 	want := strings.Replace(byBus("Friday"), "We leave on Friday.\n",
 		"<<<<<<< laptop\nWe leave on Friday.\n=======\nWe leave on Tuesday.\n>>>>>>> this machine\n", 1)
 	u.until("the draft", `(want) => document.querySelector("textarea").value === want`, want)

@@ -61,8 +61,14 @@ function MergeEditor({ initial, path, save }) {
       if (error.code === "failed") error.hint = "copy your text before you close the editor, and then try again";
       throw error;
     });
+  // This stays when the last marker is deleted, so that the text does not jump while it is being edited.
+  const explanation = html`<p>
+    Where the versions differ, both are shown: one between the lines${" "}<code>${"<<<<<<<"}</code> and${" "}
+    <code>=======</code>, and the other from there to${" "}<code>${">>>>>>>"}</code>. Keep the text that you want, and
+    delete those three marker lines.
+  </p>`;
   const warning = html`<${Notice} tone="warn">
-    <p>Conflict markers remain. Keep the lines that you want, and delete the markers around them.</p>
+    <p>Conflict markers remain. Delete them before you save.</p>
     <${Checkbox} value=${keepMarkers} onValue=${setKeepMarkers}>Save with the markers<//>
   <//>`;
   return html`<${Dialog}
@@ -71,6 +77,7 @@ function MergeEditor({ initial, path, save }) {
     disabled=${marked && !keepMarkers}
     action=${action}
   >
+    ${MARKER.test(initial) && explanation}
     <${Field}
       label="Merged text"
       tag="textarea"
