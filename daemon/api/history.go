@@ -330,6 +330,8 @@ type LogVersion struct {
 	Purged bool `json:"purged,omitempty"`
 	// Provisional is true for a conflict copy that queued saves would create, as in PathState.
 	Provisional bool `json:"provisional,omitempty"`
+	// Conflict is the ID of the open conflict that has set this version aside, if any.
+	Conflict string `json:"conflict,omitempty"`
 	// To is the destination of a rename. It is set on the last version of the old path.
 	To    string `json:"to,omitempty"`
 	ToB64 string `json:"to_b64,omitempty"`

@@ -99,7 +99,7 @@ type logQuery struct {
 	send      func(api.LogEntry) error
 	last      meta.Commit // caches the most recently read commit
 	// setAside has the results of findSetAside that have not been emitted, newest first.
-	setAside []meta.Version
+	setAside []asideVersion
 }
 
 // emit builds and sends an entry unless c was committed before the requested time range or saved

@@ -47,3 +47,32 @@ func TestListFindsAVersionThatWasSetAside(t *testing.T) {
 		t.Errorf("got %+v, %v", page, err)
 	}
 }
+
+func TestLogListsTheOtherVersionOfAnOpenConflict(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	fx.Commit("put d/a 0")
+	late := fx.PlanLines("put d/a late")
+	late.Changes[0].Version[0]++ // Otherwise it would repeat the ID of the next version.
+	fx.Commit("put d/a first")
+	fx.Do(late)
+	fx.Commit("mv d e")
+	var aside []api.LogVersion
+	_, err := fx.Log(t.Context(), api.LogRequest{Target: docs("e/a")}, func(e api.LogEntry) error {
+		if e.Version.Action == actionSetAside {
+			aside = append(aside, *e.Version)
+		}
+		return nil
+	})
+	if err != nil || len(aside) != 1 {
+		t.Fatalf("got %+v, %v", aside, err)
+	}
+	x := aside[0]
+	if x.Revision != 3 || x.Size != int64(len("late")) || x.Conflict != "docs#1" {
+		t.Errorf("got %+v", x)
+	}
+	page, err := fx.List(t.Context(), api.ListRequest{Target: docs(x.Path), Rev: api.Rev{Kind: api.RevNumber, Number: x.Revision}})
+	if err != nil || len(page.List) != 1 {
+		t.Errorf("%q has %+v, %v", x.Path, page, err)
+	}
+}

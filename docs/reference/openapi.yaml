@@ -295,6 +295,22 @@ components:
           type: integer
         folder:
           type: string
+        renamed:
+          items:
+            oneOf:
+              - type: string
+              - description: A path that is not valid UTF-8.
+                properties:
+                  b64:
+                    contentEncoding: base64
+                    type: string
+                required:
+                  - b64
+                type: object
+          type:
+            - array
+            - "null"
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -3805,6 +3821,9 @@ components:
         carrier:
           type: string
           x-omitempty: true
+        conflict:
+          type: string
+          x-omitempty: true
         content:
           type: string
         edited:
@@ -5213,6 +5232,9 @@ components:
           type: string
           x-omitempty: true
         carrier:
+          type: string
+          x-omitempty: true
+        conflict:
           type: string
           x-omitempty: true
         content:

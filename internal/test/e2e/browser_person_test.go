@@ -123,6 +123,9 @@ func TestBrowserPersonLooksAfterThemselves(t *testing.T) {
 	const edit = `{"folder": "sam", "action": "save", "path": "list.txt", "text": %q, "base": %q}`
 	pc.mustChange(fmt.Sprintf(edit, "from the PC", base))
 	phone.mustChange(fmt.Sprintf(edit, "from the phone", base))
+	phone.goTo("Sam")
+	phone.click("Actions for list.txt", "Versions")
+	phone.see("Set aside")
 	phone.goTo("Home")
 	phone.see("“list.txt” in Sam was changed by both Sam (Work PC) and Sam (phone)")
 	phone.click("Compare them", "Edit and merge")

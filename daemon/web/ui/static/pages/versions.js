@@ -11,17 +11,18 @@ import { RestoreSetAsideDialog } from "../components/setaside.js";
 import { call, download } from "../lib/api.js";
 import { authorOf, bytes, byWhom, dateTime, revisionTitle } from "../lib/format.js";
 import { useLoad, usePages } from "../lib/hooks.js";
-import { display, itemOf, pathOf, target, versionAt } from "../lib/path.js";
-import { folderURL } from "../lib/router.js";
+import { isGone, locate } from "../lib/listing.js";
+import { decode, display, itemOf, pathOf, target, versionAt } from "../lib/path.js";
+import { conflictURL, folderURL, followRename } from "../lib/router.js";
 import { admin, canRestore, useChange } from "../lib/session.js";
-import { html, useState } from "../lib/view.js";
+import { html, useRef, useState } from "../lib/view.js";
 
 /** @param {Api.LogVersion} [version] */
 const hasContent = (version) =>
   version?.kind === "file" && version.action !== "delete" && !version.to && !version.purged;
 
 /**
- * isSetAside reports whether only history has a version. It never was the current one.
+ * isSetAside reports whether a version is only in history, or in a conflict copy. It never was the current one.
  * @param {Api.LogVersion} [version]
  */
 const isSetAside = (version) => version?.action === "set-aside";
@@ -29,34 +30,56 @@ const isSetAside = (version) => version?.action === "set-aside";
 // How many versions are read to find one that was not set aside.
 const LOOKBACK = 30;
 
+/**
+ * useFollowedRenames keeps the page with the file that it has shown, when that or a directory above it is renamed.
+ * @param {string} folder @param {string} path @param {Api.LogVersion} [latest]
+ */
+function useFollowedRenames(folder, path, latest) {
+  const shown = useRef(/** @type {string | undefined} */ (undefined));
+  if (latest && !latest.to) shown.current = latest.id;
+  /** @param {AbortSignal} signal */
+  async function follow(signal) {
+    if (!shown.current) return;
+    try {
+      const now = await locate(folder, { id: shown.current, path }, signal);
+      if (!signal.aborted && decode(now.path) !== decode(path)) followRename(now.path);
+    } catch (error) {
+      if (!isGone(/** @type {Failure} */ (error))) throw error;
+    }
+  }
+  useLoad(follow, [shown.current], useChange());
+}
+
 /** @param {import("./folder.js").PageProps} props */
 export function Versions({ folder, path, query }) {
   const { name } = folder;
   const head = useChange();
   const request = { target: target(name, path) };
-  const pages = usePages((before, signal) => loadLog("version", request, before, signal), "", head);
+  const pages = usePages((before, signal) => loadLog("version", request, before, signal), path, head);
   // The selected version is loaded separately, because it need not be on the current page.
   const selection = useLoad(
     async (signal) => {
       /** @param {Api.RequestOf<"log">} options */
       const log = (options) =>
         call("log", { ...request, ...options }, signal).then(({ items }) => items.map((entry) => entry.version));
-      const [newest, [version, ...older]] = await Promise.all([
+      const [newest, through] = await Promise.all([
         log({ limit: LOOKBACK }),
         log({ limit: LOOKBACK, through: Number(query.rev ?? 0) }),
       ]);
+      const [version, ...older] = query.rev ? through : through.filter((v) => !v?.conflict);
       const latest = newest.find((v) => !isSetAside(v));
       return { latest, version, previous: older.find((v) => !isSetAside(v)) };
     },
-    [query.rev],
+    [path, query.rev],
     head,
   );
+  useFollowedRenames(name, path, selection.data?.latest);
   const [mode, setMode] = useState("Changes");
 
   /** @param {Api.LogVersion} version */
   const link = (version) =>
     html`<a
-      key=${version.revision}
+      key="${version.revision} ${version.path}"
       href=${folderURL(name, "versions", path, { rev: version.revision })}
       aria-current=${version.revision === selection.data?.version?.revision}
     >
@@ -127,12 +150,13 @@ function Version({ access, version, previous, latest, mode, setMode }) {
   };
   const current = mode in modes ? mode : "Content";
   const [before, after] = modes[current];
+  const whySetAside = version.conflict ? "set aside in a conflict that is still open" : "set aside, not in the folder";
   const share = () => makeLink({ folder: access, path, rev: isLatest ? undefined : version.revision });
   return html`<header>
       <div class="push">
         <h2>${revisionTitle(version)}</h2>
         <small
-          >${bytes(version.size)}${isLatest && " · current version"}${isSetAside(version) && " · set aside, not in the folder"}</small
+          >${bytes(version.size)}${isLatest && " · current version"}${isSetAside(version) && ` · ${whySetAside}`}</small
         >
       </div>
       ${
@@ -144,7 +168,8 @@ function Version({ access, version, previous, latest, mode, setMode }) {
       <div class="inline">
         ${hasContent(version) && html`<${Button} icon="download" action=${() => download(versionAt(folder, path, version.revision))}>Download<//>`}
         ${hasContent(version) && !isSetAside(version) && access.links && html`<${Button} icon="link" action=${share}>Make a link<//>`}
-        ${!isLatest && canRestore(folder) && html`<${Button} class="primary" icon="rotate-ccw" action=${restore(version)}>Restore<//>`}
+        ${version.conflict && html`<a class="button primary" href=${conflictURL(version.conflict)}>Open the conflict</a>`}
+        ${!isLatest && !version.conflict && canRestore(folder) && html`<${Button} class="primary" icon="rotate-ccw" action=${restore(version)}>Restore<//>`}
       </div>
     </header>
     <${Content} folder=${folder} before=${before} after=${after} />`;
