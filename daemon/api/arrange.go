@@ -60,6 +60,8 @@ type ArrangeResult struct {
 	Vanished int `json:"vanished"`
 	// Taken has the names that were in use at the destination, unless both were kept.
 	Taken []RawPath `json:"taken,omitempty"`
+	// Renamed has the names that items got instead, because both were kept.
+	Renamed []RawPath `json:"renamed,omitempty"`
 	// Stayed counts the originals that a move has left in place, because someone changed them meanwhile.
 	Stayed int `json:"stayed,omitempty"`
 	// Waiting is true if the originals of a move stay until enough machines are online to confirm the copies.

@@ -155,7 +155,9 @@ func TestTakenNames(t *testing.T) {
 	}
 	fx.expectNames(api.Rev{}, "", composed+" to")
 	r.IfTaken = api.TakenKeepBoth
-	fx.arrange(r)
+	if got := fx.arrange(r); len(got.Renamed) != 1 || got.Renamed[0] != "caf\u00e9 (2).txt" {
+		t.Errorf("keeping both gives %+v", got)
+	}
 	fx.expectNames(api.Rev{}, "to", decomposed+" caf\u00e9 (2).txt free")
 
 	r = arrangeOf(api.ArrangeCopy, "docs", "", "to")

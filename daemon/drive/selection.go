@@ -224,6 +224,9 @@ func (n nameClaims) claim(it *item) bool {
 		}
 		it.at.Name = numbered(wanted, it.Kind, number)
 	}
+	if it.at.Name != wanted {
+		n.result.Renamed = append(n.result.Renamed, api.RawPath(it.at.Name))
+	}
 	n.claimed[composed()] = true
 	return true
 }

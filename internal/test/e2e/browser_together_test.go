@@ -56,7 +56,7 @@ func TestBrowserMovesBetweenFoldersAndTakesItBack(t *testing.T) {
 	sam.click("Actions for diary", "Move")
 	sam.see("Only you and whoever runs the server")
 	sam.fill("Move to", folderName)
-	sam.see("Everyone who has " + folderName)
+	sam.see("Everyone with access to the folder “" + folderName + "” can see them.")
 	sam.seeNo("a link")
 	sam.click("trip", "New folder")
 	sam.fill("Name", "Notes")
@@ -78,7 +78,7 @@ func TestBrowserMovesBetweenFoldersAndTakesItBack(t *testing.T) {
 
 	// A copy leaves the original, and replaces nothing.
 	sam.click("Actions for diary", "Copy", "Copy here", "Keep both")
-	sam.see("Copied diary to Sam")
+	sam.see("Copied diary to Sam as diary (2)")
 	if got := sam.run("ls", "-R", "sam:"); strings.Count(got, "secret.txt") != 2 {
 		t.Errorf("the folder has %s", got)
 	}
@@ -113,6 +113,7 @@ func TestBrowserFollowsAnotherPersonsRenames(t *testing.T) {
 	sam.see("This changes 1 file")
 	sam.click("Restore")
 	sam.expect("Faro/tickets.txt", "Coach 4")
+	sam.until("the new path of the versions", `() => location.hash.includes("/versions/Faro/tickets.txt")`)
 	sam.click("Files", "Faro")
 
 	// A selection has what was renamed since, and drops what was deleted.
@@ -134,11 +135,14 @@ func TestBrowserFollowsAnotherPersonsRenames(t *testing.T) {
 		sam.expectGone(former)
 	}
 
+	sam.request("share/link", fmt.Sprintf(`{"target": {"folder": %q, "rel": "Braga"}, "name": "Inbox", "upload_only": true}`, folderName))
 	sam.click("Files", "Braga")
 	sam.see("maps")
 	alex.remove("Braga")
 	sam.see("Braga has been deleted")
 	sam.inspect("directory-deleted")
+	sam.click("Sharing")
+	sam.see("This link no longer works, because its file or folder has been deleted.")
 }
 
 func TestBrowserSurvivesLostReplies(t *testing.T) {

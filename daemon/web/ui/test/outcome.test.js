@@ -14,6 +14,12 @@ test("a selection is announced by what became of it", () => {
     text: "Nothing was deleted. 1 item was already gone",
     isComplete: false,
   });
+  const keptBoth = [{ done: 1, vanished: 0, renamed: ["a b (2).txt"] }];
+  assert.equal(arranged(moved, one, keptBoth).text, "Moved a b.txt to trip as a b (2).txt");
+  assert.equal(
+    arranged(moved, four, [...keptBoth, { done: 3, vanished: 0 }]).text,
+    "Moved 4 items to trip. 1 item got the new name a b (2).txt",
+  );
   const results = [
     { done: 1, vanished: 0, taken: ["plan.md"] },
     { done: 2, vanished: 0, stayed: 2 },
@@ -46,11 +52,14 @@ test("an undo says what it has left alone, and who may have a copy", () => {
 test("a place is called private only if nothing else covers it", () => {
   const nobody = { others: false, link: false, login: false };
   const own = { title: "Sam", owner: "you" };
-  assert.equal(whoSees(nobody, own), "Only you and whoever runs the server");
-  assert.equal(whoSees(nobody, { title: "Taxes" }), "Only you");
-  assert.equal(whoSees({ ...nobody, others: true }, { title: "Family" }), "Everyone who has Family");
+  assert.equal(whoSees(nobody, own), "Only you and whoever runs the server can see them.");
+  assert.equal(whoSees(nobody, { title: "Taxes" }), "Only you can see them.");
+  assert.equal(
+    whoSees({ ...nobody, others: true }, { title: "Family" }),
+    "Everyone with access to the folder “Family” can see them.",
+  );
   assert.equal(
     whoSees({ ...nobody, link: true }, own),
-    "You and whoever runs the server, and anyone who has a link for this place",
+    "You and whoever runs the server can see them. So can anyone who has a link for this place.",
   );
 });

@@ -34,16 +34,20 @@ const itemsWere = (n) => `${count(n, "item")} ${n === 1 ? "was" : "were"}`;
  * arranged says what became of a selection.
  * @param {{verb: string, place?: string}} words as in "moved" and "trip"
  * @param {{path: string}[]} items
- * @param {Pick<Api.ArrangeResult, "done" | "vanished" | "taken" | "stayed" | "waiting">[]} results
+ * @param {Pick<Api.ArrangeResult, "done" | "vanished" | "taken" | "renamed" | "stayed" | "waiting">[]} results
  */
 export function arranged({ verb, place }, items, results) {
   const done = sum(results.map((result) => result.done));
   const vanished = sum(results.map((result) => result.vanished));
   const stayed = sum(results.map((result) => result.stayed ?? 0));
   const taken = results.flatMap((result) => result.taken ?? []).map((name) => ({ path: fromRaw(name) }));
+  const renamed = results.flatMap((result) => result.renamed ?? []).map((name) => ({ path: fromRaw(name) }));
+  const newName = items.length === 1 && renamed.length === 1 ? ` as ${subjectOf(renamed)}` : "";
   const subject = done === items.length ? subjectOf(items) : count(done, "item");
   const text = sentences([
-    done > 0 ? `${verb} ${subject}${place ? ` to ${place}` : ""}` : `nothing was ${verb}`,
+    done > 0 ? `${verb} ${subject}${place ? ` to ${place}` : ""}${newName}` : `nothing was ${verb}`,
+    !newName && renamed.length === 1 && `1 item got the new name ${subjectOf(renamed)}`,
+    renamed.length > 1 && `${count(renamed.length, "item")} got new names, such as ${subjectOf([renamed[0]])}`,
     taken.length > 0 && `skipped ${subjectOf(taken)}, whose ${taken.length === 1 ? "name is" : "names are"} taken`,
     vanished > 0 && `${itemsWere(vanished)} already gone`,
     stayed > 0 && `${itemsWere(stayed)} changed meanwhile, and also stayed in the old place`,
@@ -87,7 +91,7 @@ export function undone(answers) {
 export function whoSees({ others, link, login }, { title, owner }) {
   const insiders = owner ? `${owner} and whoever runs the server` : "you";
   const outsiders = [link && "a link", login && "a login"].filter(Boolean).join(" or ");
-  const usual = others ? `everyone who has ${title}` : insiders;
-  if (outsiders) return capitalize(`${usual}, and anyone who has ${outsiders} for this place`);
-  return capitalize(others ? usual : `only ${usual}`);
+  const usual = others ? `everyone with access to the folder “${title}”` : insiders;
+  if (outsiders) return capitalize(`${usual} can see them. So can anyone who has ${outsiders} for this place.`);
+  return capitalize(`${others ? usual : `only ${usual}`} can see them.`);
 }
