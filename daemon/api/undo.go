@@ -41,6 +41,8 @@ type UndoResult struct {
 	// Move is set if Undone is part of a move between folders, or of its undo. All of that is then taken back, whatever
 	// Path is, and Move says where the files go. Folder is that of Revision, and Tally counts each file once.
 	Move *FolderMove `json:"move,omitempty"`
+	// Withdraws is true if Undone is part of a copy from another folder. Shares cannot recover the copies that are deleted.
+	Withdraws bool `json:"withdraws,omitempty"`
 	// Previous is the former head. Revision is the new revision, or 0 if nothing was changed.
 	Previous uint64 `json:"previous"`
 	Revision uint64 `json:"revision"`

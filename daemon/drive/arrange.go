@@ -216,6 +216,8 @@ func (a *Arranger) carryOut(ctx context.Context, r Arrangement, key command.Key)
 	if r.leaves() {
 		last.Move = command.Move{ID: s.move, Step: command.MoveArrive, Other: from.Folder}
 		rec.Move = &unfinishedMove{From: from, To: to, Items: s.itemIDs(), Caches: slices.Collect(maps.Keys(s.caches))}
+	} else if r.crossesFolders() && a.writer.opts.Proposer.Level() >= level.Moves { // The undo can then withdraw the copies.
+		last.Move = command.Move{ID: s.move, Step: command.MoveArrive}
 	}
 	if err := a.store(rec); err != nil {
 		return record{}, err

@@ -50,9 +50,13 @@ func (s MoveStep) Adds() bool { return s == MoveArrive || s == MoveReturn }
 type Move struct {
 	ID   MoveID
 	Step MoveStep
-	// Other is the move's other folder.
+	// Other is the move's other folder. It is zero for a copy.
 	Other id.Folder
 }
+
+// IsCopy reports whether the commit is part of a copy from another folder, or of its undo. A copy has only the steps in
+// the destination, and does not name its source.
+func (m Move) IsCopy() bool { return m.Step.IsInDestination() && m.Other.IsZero() }
 
 // IsZero reports whether the commit is no part of a move.
 func (m Move) IsZero() bool { return m == Move{} }

@@ -34,6 +34,10 @@ type moveUndo struct {
 	// named is the revision that the request names.
 	named               meta.Commit
 	source, destination moveFolder
+	// within is the path that the request names, and selected is what the named revision has done to it. They limit the
+	// undo of a copy, which has no source.
+	within   id.Path
+	selected []pastChange
 	// offline is true if the steps can only be queued.
 	offline bool
 	// isRepeat is true if an earlier request with the same key has finished the last step.
@@ -43,11 +47,17 @@ type moveUndo struct {
 	skipped, changed []api.RollbackChange
 }
 
-// wholeMove returns nil unless c is part of a move whose other folder the caller may change too. u reads the folder of
-// c, whose engine e may be nil.
+// wholeMove returns nil unless c is part of a move whose other folder the caller may change too, or of a copy that the
+// caller may withdraw. u reads the folder of c, whose engine e may be nil.
 func (s *Service) wholeMove(u undoSelector, e *folder.Engine, c meta.Commit) (*moveUndo, error) {
 	if c.Move.IsZero() {
 		return nil, nil
+	}
+	if c.Move.IsCopy() {
+		if ok, err := s.mayWithdrawCopy(u, c.Move.ID); err != nil || !ok {
+			return nil, err
+		}
+		return &moveUndo{named: c, destination: moveFolder{s, u.folder, e}}, nil
 	}
 	other, ok, err := s.otherFolder(u.view, c)
 	if err != nil || !ok {
@@ -87,6 +97,9 @@ func (m *moveUndo) run(
 	m.offline = offline
 	m.res = res
 	m.res.OnDisk = !r.DryRun && !offline
+	if m.named.Move.IsCopy() {
+		return m.runForCopy(ctx)
+	}
 	from, to, do := m.destination, m.source, m.takeBack
 	if m.named.Move.Step.IsUndo() {
 		from, to, do = m.source, m.destination, m.repeat

@@ -34,6 +34,13 @@ type moveFixture struct {
 // newMoveFixture returns docs with the files d/a and d/b, which have arrived in family in revisions 1 to 3.
 func newMoveFixture(t *testing.T) *moveFixture {
 	f := &moveFixture{fixture: newFixture(t)}
+	f.arrive(command.Move{ID: theMove, Step: command.MoveArrive, Other: f.Folder})
+	f.both = f.actingIn(family)
+	f.both.AlsoThrough(f.actingIn(f.Folder))
+	return f
+}
+
+func (f *moveFixture) arrive(step command.Move) {
 	f.DoInCluster(command.FolderCmd{Op: command.FolderCreate, ID: family, Name: "family"})
 	f.Commit("dir d", "put d/a 1", "put d/b 2")
 	for _, p := range []id.Path{"d", "d/a", "d/b"} {
@@ -43,11 +50,8 @@ func newMoveFixture(t *testing.T) *moveFixture {
 			value.Parent = theMove.ArrivalOf(value.Parent)
 		}
 		arrival := entry.Change{ID: theMove.ArrivalOf(x.ID), Version: entry.VersionID(x.ID), New: value}
-		f.commitIn(family, command.Move{ID: theMove, Step: command.MoveArrive, Other: f.Folder}, []entry.Change{arrival})
+		f.commitIn(family, step, []entry.Change{arrival})
 	}
-	f.both = f.actingIn(family)
-	f.both.AlsoThrough(f.actingIn(f.Folder))
-	return f
 }
 
 func (f *moveFixture) actingIn(folder id.Folder) *Service {
@@ -193,16 +197,7 @@ func TestUndoOfAMoveWithdrawsWhatIsDeletedAlready(t *testing.T) {
 				t.Fatalf("left alone %q, %v", skipped, err)
 			}
 			f.want("d d/a d/b", "")
-			v := meta.SharedState{StateMachine: f.Machine}.View()
-			defer v.Close()
-			var names []string
-			for x := range v.In(family).Entries().All() {
-				names = append(names, x.Name)
-			}
-			slices.Sort(names)
-			if got := strings.Join(slices.Compact(names), " "); got != c.visible {
-				t.Errorf("shares see %q, want %q", got, c.visible)
-			}
+			f.wantShared(c.visible)
 			if strings.Contains(res.Notice, "1 file is still in the history of family") != (c.visible != "") {
 				t.Errorf("the notice is %q", res.Notice)
 			}

@@ -55,6 +55,7 @@ function summary(result, items, files = 0) {
     const words = `This moves ${sizeOf(tally)} from ${titleOf(move.from)} ${move.back ? "back to" : "to"} ${titleOf(move.to)}.`;
     return result.notice ? `${words} ${capitalize(result.notice)}.` : words;
   }
+  if (changes > 0 && result.withdraws) return `This takes back the copy of ${sizeOf(tally)}, also from Deleted.`;
   const untouched = files - tally.files;
   const rest = untouched > 0 ? ` It leaves the other ${number(untouched)} alone.` : "";
   if (changes > 0) return `This changes ${sizeOf(tally)} ${everywhere()}.${rest} Later changes are kept.`;
@@ -126,7 +127,7 @@ export function UndoDialog({ folder, rev, id, path = "", name, files }) {
   const words = wordsFor(preview.data, "Undo", { title, submit: "Undo this change" });
   const cause = `Undoing ${name ?? revisionName(rev)}`;
   return html`<${Dialog} ...${words} action=${commit} disabled=${!preview.data?.result.changes}>
-    ${preview.data && html`<${Deletions} plan=${preview.data} cause=${cause} />`}
+    ${preview.data && !preview.data.result.withdraws && html`<${Deletions} plan=${preview.data} cause=${cause} />`}
     <${Loaded} from=${preview}>${content}<//>
   <//>`;
 }
