@@ -1,8 +1,6 @@
 package alerts
 
 import (
-	"slices"
-
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -14,11 +12,10 @@ import (
 // not take a commit's word for that, since a machine that is attacked could call any deletion a move. It records errors
 // in tree.
 type moveJudge struct {
-	view      *meta.View
-	folder    meta.Folder
-	tree      *history.Tree
-	isPrivate func(meta.Folder) bool
-	// last is the commit that was read last, and destinations has nil for each folder that is out of reach.
+	view   *meta.View
+	folder meta.Folder
+	tree   *history.Tree
+	// last is the commit that was read last, and destinations has nil for each folder that is removed.
 	last         meta.Commit
 	destinations map[id.Folder]*history.Tree
 }
@@ -50,45 +47,29 @@ func (j *moveJudge) hasMoved(file entry.ID, r id.Revision) bool {
 	return false
 }
 
+// hasArrived reports whether revision r has brought files that leave another folder.
+func (j *moveJudge) hasArrived(r id.Revision) bool {
+	move := j.commit(r).Move
+	return move.Step == command.MoveArrive && !move.IsCopy()
+}
+
 func (j *moveJudge) commit(r id.Revision) meta.Commit {
 	c, _, err := j.view.In(j.folder.ID).Commit(r)
 	j.tree.Fail(err)
 	return c
 }
 
-// destination returns the history of another folder, or nil if that is out of reach.
+// destination returns the history of another folder, or nil if that is removed.
 func (j *moveJudge) destination(f id.Folder) *history.Tree {
 	tree, isKnown := j.destinations[f]
 	if isKnown {
 		return tree
 	}
-	isInReach, err := j.isInReach(f)
+	other, exists, err := j.view.Folder(f)
 	j.tree.Fail(err)
-	if isInReach {
+	if exists && !other.Removed {
 		tree = j.view.In(f).Entries()
 	}
 	j.destinations[f] = tree
 	return tree
-}
-
-// isInReach reports whether those who hear of the folder's alerts can open the other one. For a person's own folder,
-// that is the person. For any other it is this machine's user, who cannot open the private folder of a person.
-func (j *moveJudge) isInReach(f id.Folder) (bool, error) {
-	other, exists, err := j.view.Folder(f)
-	if err != nil || !exists || other.Removed {
-		return false, err
-	}
-	if j.folder.Person() == "" {
-		return !j.isPrivate(other), nil
-	}
-	shares, err := j.view.Shares().All()
-	if err != nil {
-		return false, err
-	}
-	own := slices.IndexFunc(shares, func(s meta.Share) bool { return s.IsPerson() && s.Folder == j.folder.ID && !s.Revoked })
-	if own < 0 {
-		return !j.isPrivate(other), nil
-	}
-	folders, err := j.view.Shares().FoldersOf(shares[own].Person)
-	return slices.ContainsFunc(folders, func(s meta.Share) bool { return s.Folder == f }), err
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -30,13 +31,13 @@ func (w *world) moveAll(save command.GuestCommitCmd, arrives bool) {
 	w.DoInCluster(save)
 }
 
-func TestMovedFilesCountAsDeletedOnlyIfTheyAreOutOfReach(t *testing.T) {
+func TestMovedFilesCountAsDeletedOnlyIfTheyHaveNotArrived(t *testing.T) {
 	for name, c := range map[string]struct {
 		isPrivate, arrives bool
 		want               []reason.Code
 	}{
 		"to a shared folder":  {false, true, nil},
-		"to a private folder": {true, true, []reason.Code{reason.GuestDeletedFiles.Code()}},
+		"to a private folder": {true, true, nil},
 		"without arriving":    {false, false, []reason.Code{reason.GuestDeletedFiles.Code()}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -53,21 +54,39 @@ func TestMovedFilesCountAsDeletedOnlyIfTheyAreOutOfReach(t *testing.T) {
 	}
 }
 
-func TestPersonIsNotAlarmedByAMoveToAnotherOfTheirFolders(t *testing.T) {
-	for _, hasFolder := range []bool{true, false} {
+func TestPersonIsAlarmedOnlyByAMoveThatHasNotArrived(t *testing.T) {
+	for arrives, want := range map[bool][]int{true: nil, false: {40}} {
 		w := newWorld(t)
 		w.DoInCluster(command.FolderCmd{Op: command.FolderCreate, ID: otherFolder, Name: "other"})
 		save := w.AddGuest("bob")
 		w.addSam()
-		want := []int{40}
-		if hasFolder {
-			w.DoInCluster(command.ShareCmd{
-				Op: command.PersonGrant, ID: command.ShareID{8}, Person: sam, Folder: otherFolder, Mount: "other",
-			})
-			want = nil
-		}
 		w.open()
-		w.moveAll(save, true)
+		w.moveAll(save, arrives)
 		w.expectOn(samsPhone, want...)
 	}
+}
+
+func TestDeletingWhatHasJustArrivedRaisesAnAlert(t *testing.T) {
+	w := newWorld(t)
+	save := w.AddGuest("bob")
+	w.addSam()
+	w.open()
+	file := w.Plan(removeAll).Changes[0].Old.WithoutLocation()
+	arrival := save
+	arrival.Save[0]++ // A repeated ID would make it the same save.
+	arrival.Move = command.Move{ID: command.MoveID{1}, Step: command.MoveArrive, Other: otherFolder}
+	arrival.Changes = w.Plan(func(e *pathedit.Editor) {
+		for _, name := range each(0, 50, "moved#") {
+			e.Put(id.Path(name), file)
+		}
+	}).Changes
+	w.DoInCluster(arrival)
+	w.expectOn(samsPhone)
+	save.Changes = w.Plan(func(e *pathedit.Editor) {
+		for _, name := range each(0, 50, "moved#") {
+			e.Remove(id.Path(name))
+		}
+	}).Changes
+	w.DoInCluster(save)
+	w.expectOn(samsPhone, 50)
 }

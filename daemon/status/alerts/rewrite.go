@@ -271,7 +271,8 @@ func (c *change) trace(t *history.Tree, base id.Revision, isAuthor func(id.Revis
 		}
 		if needsCreator {
 			// The loop goes back in time, so this ends up as the author of the oldest version, who created the file.
-			c.own = byAuthor
+			// A file that was moved here is no temporary file, and its departure has raised no alert.
+			c.own = byAuthor && !moves.hasArrived(x.revision)
 		} else if byAuthor {
 			return
 		}

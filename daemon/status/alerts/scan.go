@@ -62,7 +62,7 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 	c = c.clone()
 	tree := folder.Entries()
 	authorOf := authors(folder, tree)
-	moves := &moveJudge{view: v, folder: f, tree: tree, isPrivate: s.isPrivate, destinations: map[id.Folder]*history.Tree{}}
+	moves := &moveJudge{view: v, folder: f, tree: tree, destinations: map[id.Folder]*history.Tree{}}
 	sawRestore := false
 	for c.Revision < head.Revision {
 		if err := ctx.Err(); err != nil {
