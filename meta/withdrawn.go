@@ -20,7 +20,7 @@ import (
 //
 //   - A commit with command.MoveArrive of the same move has created it. The author of that commit is the mover.
 //   - The mover or a machine withdraws it.
-//   - Nobody but the mover has changed it, except to delete it, and no version is pruned that could show otherwise.
+//   - Nobody but the mover has changed it, except to move or delete it, and no version is pruned that could show otherwise.
 //   - If it is a directory, all that has ever been in it is withdrawn. The rest would otherwise lose its path.
 
 // SharedState is a StateMachine whose views lack what is withdrawn. Whatever answers a share must read these.
@@ -144,7 +144,8 @@ func (w *withdrawal) isOnlyMovers(i entry.ID, undoer principal) bool {
 		if x.Gap != 0 || w.budget < 0 {
 			return false
 		}
-		isEdit := newer.State != entry.Deleted && !setsOnlyDirTime(x.Version, newer.Version)
+		keepsValue := x.State == newer.State && x.Equivalent(newer.Entry)
+		isEdit := newer.State != entry.Deleted && !keepsValue
 		if newer.Revision != 0 && isEdit {
 			editors[w.authorOf(newer.Revision).principal] = true
 		}

@@ -129,6 +129,10 @@ func TestWithdrawalHidesOnlyTheMoversWork(t *testing.T) {
 			w.must(w.save(w.sam, put("d/e/f", w.head(), file("mine"))))
 			w.step(w.sam, withdrawStep, del("d", w.head()))
 		}, "d e f"},
+		"moved by another": {func(w household) {
+			w.must(w.save(w.kim, mv("d/g", "renamed", w.head())))
+			w.step(w.sam, withdrawStep, del("d", w.head()), del("renamed", w.head()))
+		}, ""},
 		"another's file put inside": {func(w household) {
 			w.must(w.save(w.kim, put("k", w.head(), file("theirs"))))
 			w.step(w.sam, arriveStep, mv("k", "d/e/k", w.head()))

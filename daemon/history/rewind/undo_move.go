@@ -391,11 +391,17 @@ func findOriginals(source *history.Tree, move command.MoveID, arrivals, known []
 // sayWhoHasCopies warns of what a withdrawal cannot take back. It names no share, so any caller may hear it.
 func (m *moveUndo) sayWhoHasCopies(move command.MoveID, arrivals, departures []pastChange) error {
 	f := m.destination.folder
-	if len(m.changed) == 0 || f.Person() != "" {
+	if f.Person() != "" {
 		return nil
 	}
 	title := api.InertPath(id.Path(revisions.FolderTitle(f)))
-	m.res.Notice = "the machines, guests and sync apps that sync " + title +
+	if err := m.sayWhatStays(title, arrivals); err != nil || len(m.changed) == 0 {
+		return err
+	}
+	if m.res.Notice != "" {
+		m.res.Notice += "; "
+	}
+	m.res.Notice += "the machines, guests and sync apps that sync " + title +
 		" may already have a copy, and so may anyone who has downloaded one"
 	if m.request.DryRun || m.offline {
 		return nil
@@ -428,6 +434,40 @@ func (m *moveUndo) sayWhoHasCopies(move command.MoveID, arrivals, departures []p
 		}
 		return nil
 	})
+}
+
+// sayWhatStays warns of the files that have arrived in the shared folder with the given title, and are still there.
+func (m *moveUndo) sayWhatStays(title string, arrivals []pastChange) error {
+	isLeaving := map[string]bool{} // A dry run has not deleted them.
+	for _, c := range m.changed {
+		if c.Folder == m.destination.folder.Name && c.Action == "delete" {
+			path, _ := api.DecodePath(c.Path, c.PathB64) // EncodePath has made them.
+			isLeaving[path] = true
+		}
+	}
+	var paths []id.Path
+	err := m.read(m.destination, func(u undoSelector) error {
+		for _, c := range arrivals {
+			if head := u.tree.Head(c.after.ID); c.after.IsLive() && head.IsLive() && head.Kind != entry.Dir {
+				paths = append(paths, u.tree.Path(head.ID))
+			}
+		}
+		return nil
+	})
+	paths = slices.DeleteFunc(paths, func(p id.Path) bool { return isLeaving[string(p)] })
+	if err != nil || len(paths) == 0 {
+		return err
+	}
+	m.res.Notice = english.Plural(len(paths), "file is", "files are") + " still in " + title + ", where others can see " +
+		english.PluralWord(len(paths), "it", "them")
+	if d := m.destination.delegate; d != nil && d.share.Root != entry.Root {
+		return nil // The paths may be outside what the caller sees.
+	}
+	m.res.Notice += ": " + api.InertPath(slices.Min(paths))
+	if len(paths) > 1 {
+		m.res.Notice += fmt.Sprintf(" and %d more", len(paths)-1)
+	}
+	return nil
 }
 
 // count adds up the lists. A file that leaves one folder for the other counts once in the tally.

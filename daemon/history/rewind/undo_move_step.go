@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
 // commitStep takes back changes in one folder, in as many commits as that needs, and adds to the lists. It returns the
@@ -37,6 +38,9 @@ func (m *moveUndo) commitStep(
 	onlyPlans := m.request.DryRun || isRepeat
 	for previous := math.MaxInt; remaining == nil; {
 		err := m.read(in, func(u undoSelector) error {
+			if move.Step == command.MoveWithdraw {
+				changes = atPresentPlaces(u.tree, changes)
+			}
 			plan := in.planStep(u, changes)
 			if move.Step == command.MoveWithdraw {
 				plan.deleteAgain(u.folderView, move, changes)
@@ -79,6 +83,18 @@ func (f moveFolder) planStep(u undoSelector, changes []pastChange) *undoPlan {
 		limits.limitUndo(plan)
 	}
 	return plan
+}
+
+// atPresentPlaces returns arrivals as if each entry had arrived where it is now. Otherwise a private file would stay in a
+// shared folder merely because someone has tidied it away.
+func atPresentPlaces(tree *history.Tree, arrivals []pastChange) []pastChange {
+	arrivals = slices.Clone(arrivals)
+	for i, c := range arrivals {
+		if head := tree.Head(c.after.ID); head.IsLive() && c.after.IsLive() && !c.before.IsLive() {
+			arrivals[i].after.Location = head.Location
+		}
+	}
+	return arrivals
 }
 
 // deleteAgain adds a deletion for each arrival that is deleted already, because only that takes it out of the deleted

@@ -208,6 +208,26 @@ func TestUndoOfAMoveWithdrawsWhatIsDeletedAlready(t *testing.T) {
 	}
 }
 
+func TestUndoOfAMoveFollowsItsArrivals(t *testing.T) {
+	f := newMoveFixture(t)
+	f.leave("d")
+	f.editIn(family, command.Move{}, func(e *pathedit.Editor) {
+		e.Create("Work", entry.Entry{Kind: entry.Dir})
+		e.Move("d/a", "Work/a")
+		e.Move("d/b", "Work/b")
+	})
+	f.put(family, "Work/b")
+	res, skipped, err := f.undoInFamily(2, false)
+	if err != nil || skipped != "family:Work/b changed" {
+		t.Errorf("left alone %q, %v", skipped, err)
+	}
+	if want := "1 file is still in family, where others can see it: Work/b;"; !strings.HasPrefix(res.Notice, want) {
+		t.Errorf("the notice is %q", res.Notice)
+	}
+	f.want("d d/a d/b", "")
+	f.wantShared("Work b d")
+}
+
 func TestInterruptedUndoOfAMoveIsFinishedByTheNext(t *testing.T) {
 	const all = "d d/a d/b"
 	f := newMoveFixture(t)

@@ -31,8 +31,15 @@ func (j *moveJudge) hasMoved(file entry.ID, r id.Revision) bool {
 	}
 	before := j.tree.At(file, r-1)
 	if move.Step == command.MoveWithdraw { // The folder is then as it was before the move.
-		added := j.commit(before.Revision).Move
-		return added.ID == move.ID && added.Step == command.MoveArrive && !j.tree.At(file, before.Revision-1).Exists()
+		first := before
+		for older := before; older.Exists(); older = j.tree.At(file, older.Revision-1) {
+			if !older.SameContent(before.Entry) {
+				return false
+			}
+			first = older
+		}
+		added := j.commit(first.Revision).Move
+		return added.ID == move.ID && added.Step == command.MoveArrive
 	}
 	destination := j.destination(move.Other)
 	if move.Step != command.MoveLeave || destination == nil {
