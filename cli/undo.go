@@ -193,7 +193,7 @@ func confirmUndo(
 	fmt.Fprint(a.prompt.Stderr, preview.arrivalAdvice())
 	writeWarning(a.prompt.Stderr, preview.Warning)
 	r.IfUnchangedSince = preview.Previous
-	question := fmt.Sprintf("Undo %s on every machine (%s)?", preview.revisions(), summarizeChanges(preview.Tally))
+	question := fmt.Sprintf("Undo %s on every machine (%s)?", preview.revisions(), preview.summary())
 	return r, preview.List, a.prompt.Confirm(ctx, question, errors.New("undo: nothing was changed"))
 }
 
@@ -206,6 +206,19 @@ func (r undoReport) revisions() string {
 		return "revision " + api.FormatRevision(r.Undone)
 	}
 	return fmt.Sprintf("revisions %s to %s", api.FormatRevision(r.FirstUndone), api.FormatRevision(r.Undone))
+}
+
+// summary returns a line such as "2 files moved back".
+func (r undoReport) summary() string {
+	switch {
+	case r.Move == nil:
+		return summarizeChanges(r.Tally)
+	case r.Counts["create"] == 0:
+		return fmt.Sprintf("%s removed from %s, already in %s", changeTotal(r.Tally), r.Move.From, r.Move.To)
+	case r.Move.Back:
+		return changeTotal(r.Tally) + " moved back"
+	}
+	return changeTotal(r.Tally) + " moved"
 }
 
 // arrivalAdvice returns lines that say how to remove the rest of a new directory, or "" if there is no rest.
@@ -230,7 +243,7 @@ func (r undoReport) print(w io.Writer) error {
 	}
 	writeChanges(w, r.List, limit)
 	what := r.revisions() + " by " + r.Node
-	summary := summarizeChanges(r.Tally)
+	summary := r.summary()
 	if r.Skipped > 0 {
 		summary += ", " + output.Count(r.Skipped) + " left alone"
 	}

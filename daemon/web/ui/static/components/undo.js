@@ -5,7 +5,7 @@ import { useLoad } from "../lib/hooks.js";
 import { isInDoubt } from "../lib/keys.js";
 import { skipReasons } from "../lib/outcome.js";
 import { display, pathOf, revision, targetOf } from "../lib/path.js";
-import { sizeOf } from "../lib/plan.js";
+import { movedBy, sizeOf } from "../lib/plan.js";
 import { admin, everywhere, refresh, titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
@@ -52,7 +52,7 @@ export function firstShown(items, limit) {
 function summary(result, items, files = 0) {
   const { changes, skipped, tally, move } = result;
   if (changes > 0 && move) {
-    const words = `This moves ${sizeOf(tally)} from ${titleOf(move.from)} ${move.back ? "back to" : "to"} ${titleOf(move.to)}.`;
+    const words = movedBy(result, { from: titleOf(move.from), to: titleOf(move.to), back: move.back });
     return result.notice ? `${words} ${capitalize(result.notice)}.` : words;
   }
   if (changes > 0 && result.withdraws) return `This takes back the copy of ${sizeOf(tally)}, also from Deleted.`;

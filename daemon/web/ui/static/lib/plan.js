@@ -20,6 +20,18 @@ export const sizeOf = ({ files, directories }) =>
 export const changedBy = (plan) => sizeOf(plan.result.tally);
 
 /**
+ * movedBy says what the undo of a move between folders will do.
+ * @param {Pick<Api.UndoResult, "tally" | "counts">} result
+ * @param {{from: string, to: string, back?: boolean}} move with the folders' titles
+ */
+export function movedBy({ tally, counts }, { from, to, back }) {
+  const what = sizeOf(tally);
+  if (counts?.create) return `This moves ${what} from ${from} ${back ? "back to" : "to"} ${to}.`;
+  const [are, copies] = (tally.files || tally.directories) === 1 ? ["is", "copy"] : ["are", "copies"];
+  return `${what} ${are} already ${back ? "back " : ""}in ${to}. This removes the second ${copies} from ${from}.`;
+}
+
+/**
  * areBack announces recovered files, as in "200 files are back".
  * @param {number} files
  */
