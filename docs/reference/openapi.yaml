@@ -7780,6 +7780,9 @@ components:
         warning:
           type: string
           x-omitempty: true
+        withdraws:
+          type: boolean
+          x-omitempty: true
       type: object
     UnignoredRequest:
       additionalProperties: false
