@@ -21,7 +21,7 @@ readonly GATE_TESTS=(
   TestBrowserFiles TestBrowserAttacks TestRemovedNodeLosesAccess
   TestKillLoop TestProposalIsAppliedOnceWhenTheLeaderDies TestLaggingNodePreservesLocalWrites
   TestQuorumLossAndReturn TestSyncWithoutQuorum TestBackupAndRestore TestUpAfterRestoredHome
-  TestNextcloudClientSyncs TestBrowserGallery
+  TestNextcloudClientSyncs TestBrowserGallery TestPeopleRandom
 )
 
 # The concurrent packages that .ci/run tests with the race detector. .ci/soak covers the others.

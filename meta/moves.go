@@ -10,7 +10,8 @@ import (
 // hasValidMove reports whether the commit is no part of a move, is part of a copy, or names a known step and another folder.
 func (c Commit) hasValidMove() bool {
 	isKnownStep := c.Move.Step >= command.MoveArrive && c.Move.Step <= command.MoveWithdraw
-	return c.Move.IsZero() || c.Move.IsCopy() || isKnownStep && !c.Move.Other.IsZero() && c.Move.Other != c.Folder
+	isStepOfMove := isKnownStep && !c.Move.Other.IsZero() && c.Move.Other != c.Folder
+	return c.Move.IsZero() || c.Move.IsCopy() || isStepOfMove
 }
 
 // MoveCommits returns the folder's part of a move between folders and of its undo, oldest first.

@@ -133,7 +133,8 @@ func (m *moveUndo) prepare(ctx context.Context) error {
 	if m.named.Move.Step.IsInDestination() {
 		other = m.source
 	}
-	if m.offline || m.request.DryRun && !m.request.SaveFirst {
+	onlyLooks := m.request.DryRun && !m.request.SaveFirst
+	if m.offline || onlyLooks {
 		return nil
 	}
 	by, err := other.authorOf(other.folder, other.engine)

@@ -133,7 +133,8 @@ func (m *moveUndo) report(in moveFolder, changed, skipped []api.RollbackChange) 
 
 // noteRevision gives the result a revision whose undo reverses it. It prefers one of the folder that the request names.
 func (m *moveUndo) noteRevision(in moveFolder, revision uint64) {
-	if revision != 0 && (m.res.Revision == 0 || in.folder.ID == m.named.Folder || in.folder.Name == m.res.Folder) {
+	isPreferred := m.res.Revision == 0 || in.folder.ID == m.named.Folder || in.folder.Name == m.res.Folder
+	if revision != 0 && isPreferred {
 		m.res.Folder = in.folder.Name
 		m.res.Revision = revision
 	}

@@ -73,7 +73,10 @@ func (e *modelEntry) path() string {
 }
 
 func (e *modelEntry) isWithin(dir *modelEntry) bool {
-	return e != nil && (e == dir || e.parent.isWithin(dir))
+	if e == nil {
+		return false
+	}
+	return e == dir || e.parent.isWithin(dir)
 }
 
 // withdrawal is a file whose move to the shared folder was undone.
