@@ -67,7 +67,6 @@ func checkBackupInBrowser(t *testing.T, kind string, locate func(b *browser, sub
 	b.audit("backup-home")
 	b.click("Add a backup")
 	b.see("No backup yet")
-	b.click("Add a backup")
 	b.fill("Where is the backup?", kind)
 	locate(b, "Add")
 	b.audit("backup-add-" + kind)
