@@ -55,6 +55,9 @@ type ArrangeResult struct {
 	// nothing has changed.
 	Folder   string `json:"folder"`
 	Revision uint64 `json:"revision"`
+	// Earlier has the revisions before Revision, oldest first, if the change within a folder was too large for one.
+	// They must be undone too, newest first.
+	Earlier []uint64 `json:"earlier,omitempty"`
 	// Done counts the items that were removed, moved or copied, and Vanished those that were gone already.
 	Done     int `json:"done"`
 	Vanished int `json:"vanished"`

@@ -235,8 +235,13 @@ func (a *Arranger) carryOut(ctx context.Context, r Arrangement, key command.Key)
 		}
 		return a.writer.holdContent(ctx, from.Folder, to.Folder, changes, s.originals)
 	}
-	var err error
-	rec.Answer.Revision, err = commitInParts(ctx, r.Destination, s.changes, last, prepare)
+	numbers, err := commitInParts(ctx, r.Destination, s.changes, last, prepare)
+	if n := len(numbers); n > 0 {
+		rec.Answer.Revision = numbers[n-1]
+		if n > 1 && last.Move.IsZero() { // The undo of a move finds its other revisions itself.
+			rec.Answer.Earlier = numbers[:n-1]
+		}
+	}
 	switch {
 	case err == nil:
 		return rec, a.update(rec)
@@ -246,12 +251,12 @@ func (a *Arranger) carryOut(ctx context.Context, r Arrangement, key command.Key)
 	return record{}, errors.Join(err, a.forget(key))
 }
 
-// commitInParts commits changes in their order, in as few batches as fit, and returns the number of the last revision.
+// commitInParts commits changes in their order, in as few batches as fit, and returns the numbers of their revisions.
 // All batches have the Move of last, and only the last one has its Key. prepare is Batch.Prepare, and may be nil.
 func commitInParts(
 	ctx context.Context, p Principal, changes []entry.Change, last Batch,
 	prepare func(context.Context, []entry.Change) (release func(), err error),
-) (number uint64, _ error) {
+) (numbers []uint64, _ error) {
 	for len(changes) > 0 {
 		b := Batch{Changes: changes[:command.Fitting(changes)], Move: last.Move}
 		changes = changes[len(b.Changes):]
@@ -266,11 +271,13 @@ func commitInParts(
 		}
 		made, err := p.Commit(ctx, b)
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
-		number = cmp.Or(made, number)
+		if made != 0 {
+			numbers = append(numbers, made)
+		}
 	}
-	return number, nil
+	return numbers, nil
 }
 
 // changeMaker makes the changes of one request. Their IDs derive from its key.

@@ -290,7 +290,10 @@ func TestLargeTreeTakesAsFewSavesAsFit(t *testing.T) {
 	if saves, err := fx.Local.LastSequence(id.Folder{0xaa}); saves != 2 || err != nil {
 		t.Errorf("the copy took %d saves: %v", saves, err)
 	}
-	fx.arrange(arrangeOf(api.ArrangeRemove, "mine", "", "d"))
+	removal := fx.arrange(arrangeOf(api.ArrangeRemove, "mine", "", "d"))
+	if len(removal.Earlier) != 1 || removal.Earlier[0] == removal.Revision {
+		t.Errorf("the answer does not name both revisions for an undo: %+v", removal)
+	}
 	if got := fx.namesInMine(""); got != "" {
 		t.Errorf("%q is left", got)
 	}

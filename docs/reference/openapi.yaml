@@ -293,6 +293,15 @@ components:
         done:
           format: int64
           type: integer
+        earlier:
+          items:
+            format: int64
+            minimum: 0
+            type: integer
+          type:
+            - array
+            - "null"
+          x-omitempty: true
         folder:
           type: string
         renamed:

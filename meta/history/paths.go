@@ -252,6 +252,11 @@ func (t Paths) Lineage(path id.Path, isSave func(id.Revision) bool) iter.Seq[Seg
 					movedFrom = origin
 					break
 				}
+				if deletedAt, deletion := t.lastPlace(stay.id, before); deletedAt != "" && deletedAt != path {
+					movedFrom = deletedAt // It has come back in a directory that was renamed meanwhile.
+					last = deletion
+					break
+				}
 			}
 			path = movedFrom
 			if path == "" {
@@ -259,4 +264,18 @@ func (t Paths) Lineage(path id.Path, isSave func(id.Revision) bool) iter.Seq[Seg
 			}
 		}
 	}
+}
+
+// lastPlace returns the path from which an entry was deleted, and the first retained revision that lacks the entry. The
+// path is empty unless the entry is deleted at the retained revision r, and a retained revision has it.
+func (t Paths) lastPlace(i entry.ID, r id.Revision) (id.Path, id.Revision) {
+	x := t.At(i, r)
+	if x.State != entry.Deleted {
+		return "", 0
+	}
+	before := t.Locate(i, t.retainedBefore(x.Revision))
+	if !before.IsLive() {
+		return "", 0
+	}
+	return before.Path, t.retainedFrom(x.Revision)
 }

@@ -210,6 +210,11 @@ func TestFilesComeBackInTheirRenamedDirectory(t *testing.T) {
 		drivetest.Must[rewound](c, "undelete", object{"target": byID(sub.ID)})
 		c.WantFiles("new/ new/sub/ new/sub/x=x new/a=1 new/b=1 new/c=1 new/d=2")
 
+		log := drivetest.Must[struct{ Items []api.LogEntry }](c, "log", object{"target": byPath("new/d")})
+		if len(log.Items) != 4 {
+			t.Errorf("a file that was saved twice, deleted and recovered has %d versions", len(log.Items))
+		}
+
 		deleted := drivetest.Must[struct{ Items []api.ListEntry }](c, "browse",
 			object{"target": byPath(""), "deleted": true, "recursive": true})
 		if len(deleted.Items) != 1 || deleted.Items[0].ID != first["e"].ID {

@@ -6,12 +6,15 @@ import { refresh } from "../lib/session.js";
 import { notify } from "./actions.js";
 
 /**
- * announce reports a finished change, and offers to take it back. A change has one revision for each folder that its
- * items were in.
- * @param {string} text @param {import("./actions.js").FolderRevision[]} results
+ * announce reports a finished change, and offers to take it back. A change has one result for each folder that its
+ * items were in, and a very large one has several revisions there.
+ * @param {string} text @param {(import("./actions.js").FolderRevision & {earlier?: number[] | null})[]} results
  */
 export function announce(text, results, failed = false) {
-  const revisions = results.filter((result) => result.revision).toReversed();
+  const revisions = results
+    .filter((result) => result.revision)
+    .flatMap(({ folder, earlier, revision: last }) => [...(earlier ?? []), last].map((n) => ({ folder, revision: n })))
+    .toReversed();
   /** @type {Api.ChangesWithUndoResult[]} They outlast a failure, so that another try continues after them. */
   const answers = [];
   async function undo() {
