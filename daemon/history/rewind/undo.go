@@ -75,7 +75,8 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	res.Undone = revisions.PublicNumber(folder, undone.Revision)
 	res.Node = s.resolver.NodeName(undone.Node)
 	if move != nil {
-		move.within, move.selected = p, changes
+		move.within = p
+		move.selected = changes
 		return move.run(ctx, r, offline, res)
 	}
 	if first := changes[len(changes)-1].revision; first != undone.Revision {
