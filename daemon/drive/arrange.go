@@ -84,14 +84,9 @@ func (a *Arranger) ArrangeAs(ctx context.Context, r Arrangement) (none api.Arran
 	}
 	defer done()
 
-	rec, isRepeat, err := a.recall(r, key)
+	rec, err := a.carryOutOnce(ctx, r, key)
 	if err != nil {
-		return none, err
-	}
-	if !isRepeat {
-		if rec, err = a.carryOut(ctx, r, key); err != nil {
-			return none, explainNoSpace(err, id.Path(r.To.Rel))
-		}
+		return none, explainNoSpace(err, id.Path(r.To.Rel))
 	}
 	if rec.Move != nil {
 		a.awaitArrival(ctx, rec.Move.To)
@@ -167,6 +162,25 @@ func (a *Arranger) tryBegin(key command.Key) (done func(), other <-chan struct{}
 	}, nil
 }
 
+// carryOutOnce is carryOut, unless an earlier request with the key has done the work. If that request's client hung up,
+// its commit can arrive at any time during this request, which then fails or finds nothing to do.
+func (a *Arranger) carryOutOnce(ctx context.Context, r Arrangement, key command.Key) (record, error) {
+	if first, isRepeat, err := a.recall(r, key); err != nil || isRepeat {
+		return first, err
+	}
+	rec, failure := a.carryOut(ctx, r, key)
+	if failure == nil && rec.Answer.Revision != 0 {
+		return rec, nil
+	}
+	if first, isRepeat, err := a.recall(r, key); err == nil && isRepeat {
+		return first, nil
+	}
+	if failure == nil || mayPass(ctx, failure) { // In the second case, the last commit may still be made.
+		return rec, failure
+	}
+	return record{}, errors.Join(failure, a.forget(key))
+}
+
 // recall returns the record of an earlier request with a key, if that has made its last commit in the destination.
 func (a *Arranger) recall(r Arrangement, key command.Key) (rec record, isRepeat bool, err error) {
 	rec, isRecorded, err := a.load(key)
@@ -236,19 +250,16 @@ func (a *Arranger) carryOut(ctx context.Context, r Arrangement, key command.Key)
 		return a.writer.holdContent(ctx, from.Folder, to.Folder, changes, s.originals)
 	}
 	numbers, err := commitInParts(ctx, r.Destination, s.changes, last, prepare)
+	if err != nil {
+		return record{}, err
+	}
 	if n := len(numbers); n > 0 {
 		rec.Answer.Revision = numbers[n-1]
 		if n > 1 && last.Move.IsZero() { // The undo of a move finds its other revisions itself.
 			rec.Answer.Earlier = numbers[:n-1]
 		}
 	}
-	switch {
-	case err == nil:
-		return rec, a.update(rec)
-	case mayPass(ctx, err): // The last commit may still be made.
-		return record{}, err
-	}
-	return record{}, errors.Join(err, a.forget(key))
+	return rec, a.update(rec)
 }
 
 // commitInParts commits changes in their order, in as few batches as fit, and returns the numbers of their revisions.

@@ -30,7 +30,7 @@ func TestPeopleRandom(t *testing.T) {
 	t.Logf("reproduce with LOCKSTEP_SEED=%d", seed)
 	h := newPeopleStorm(t, uint64(seed))
 	actions := []func(housemate){h.makeDirectory, h.create, h.create, h.edit, h.move, h.move, h.duplicate, h.remove, h.moveByMistake}
-	for step := range envInt(t, "LOCKSTEP_STEPS", 60) {
+	for step := range envInt(t, "LOCKSTEP_STEPS", 150) {
 		h.step = step
 		actions[h.rnd.IntN(len(actions))](h.people[h.rnd.IntN(2)])
 		h.checkFolders()
